@@ -48,6 +48,14 @@ def test_a_profile_and_a_ca_bundle_from_pipes(lab):
     assert "holds no backup archive" in run("bash", "-c", line, stdin=profile, code=3).err
 
 
+def test_a_server_that_denies_access_to_missing_objects(member, bucket, bucket_archive):
+    objects = bucket.backend.objects
+    bucket.backend.rule = lambda method, key, *_: method == "GET" and key and key not in objects and s3.error(403, "AccessDenied")
+    member.put("a", "1")
+    bucket_archive.finish(bucket_archive.follow(member))
+    assert bucket_archive.records() == records(member)
+
+
 def test_a_server_that_ignores_ranges_and_conditions_and_needs_the_bucket_in_the_host_name(member, bucket, bucket_archive):
     archive, objects = bucket_archive, bucket.backend.objects
 

@@ -53,6 +53,7 @@ void parse_s3_response(ByteView input) {
       TRUSS_CHECK(error->region.find_first_of("./@:") == std::string::npos);
       TRUSS_CHECK(error->to_error().message.find('\n') == std::string::npos);
     }
+    TRUSS_CHECK(credential_error_in(response).message.find('\n') == std::string::npos);
     const auto part = range_in(response, {2, 8});
     TRUSS_CHECK(!part || (part->bytes.size() <= 8 && (!part->more || !part->bytes.empty())));
   }

@@ -16,7 +16,8 @@ struct Scripted {
     Result<HttpResponse> send(const HttpRequest& request) override {
       script.requests.push_back(request);
       if (request.method == "POST") script.last_post = request.body;
-      if (request.range && script.missing) return HttpResponse{404};
+      if (request.range && script.missing)
+        return HttpResponse{404, "<Error><Code>NoSuchKey</Code></Error>"};
       if (script.responses.empty()) return HttpResponse{200, "", {{"etag", "1"}}};
       HttpResponse response = script.responses.front();
       script.responses.pop_front();

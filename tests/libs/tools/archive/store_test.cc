@@ -1,7 +1,12 @@
 #include <doctest/doctest.h>
 
+#include <future>
+#include <latch>
+#include <thread>
+
 #include "scripted_s3.h"
 #include "small_archive.h"
+#include "store/aws.h"
 #include "store/signature.h"
 #include "truss/archive/s3.h"
 #include "truss/common/random.h"
@@ -97,17 +102,108 @@ TEST_CASE_FIXTURE(Scripted, "rejected credentials are reloaded") {
   CHECK(has(headers(), "Credential=new/"));
 }
 
-TEST_CASE_FIXTURE(Scripted, "credentials are reloaded before they expire") {
+TEST_CASE_FIXTURE(Scripted, "expired credentials are not used") {
   variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://agent.invalid/";
   const std::string expiry = time_text(time_now(clock) + std::chrono::seconds(20));
   responses = {
       {200, R"({"AccessKeyId":"old","SecretAccessKey":"s","Expiration":")" + expiry + "\"}"}};
   const auto store = open().value();
   REQUIRE(store->remove("t/1"));
-  clock.elapsed += std::chrono::seconds(15);
+  clock.elapsed += std::chrono::seconds(25);
   responses = {{200, R"({"AccessKeyId":"new","SecretAccessKey":"s"})"}};
   REQUIRE(store->remove("t/1"));
   CHECK(has(headers(), "Credential=new/"));
+}
+
+TEST_CASE_FIXTURE(Scripted,
+                  "a slow credential service delays no request, and its failure is reported") {
+  struct Service final : Http {
+    Result<HttpResponse> send(const HttpRequest&) override {
+      if (++calls == 1) return HttpResponse{200, R"({"AccessKeyId":"old","SecretAccessKey":"s"})"};
+      may_respond.wait();
+      return response;
+    }
+    int calls = 0;
+    std::latch may_respond{1};
+    HttpResponse response{200, R"({"AccessKeyId":"new","SecretAccessKey":"s"})"};
+  } service;
+  variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://agent.invalid/";
+  const Host host{
+      files, clock, {}, [this](const std::string& name) { return variables[name]; }, ""};
+  std::promise<std::string> warning;
+  AwsCredentialChain chain(host, service,
+                           [&](const std::string& what) { warning.set_value(what); });
+  const AwsCredentials old = chain.get().value();
+  clock.elapsed += std::chrono::minutes(5);
+  for (int i = 0; i < 2; ++i) CHECK((chain.get() == old));
+  SUBCASE("it responds") {
+    service.may_respond.count_down();
+    while (chain.get() == old) std::this_thread::yield();
+    CHECK(chain.get()->access_key == "new");
+  }
+  SUBCASE("it fails") {
+    service.response = {503, "the agent is restarting"};
+    service.may_respond.count_down();
+    CHECK(has(warning.get_future().get(), "status 503 the agent is restarting"));
+    CHECK((chain.get() == old));
+  }
+  CHECK(service.calls == 2);
+}
+
+HttpResponse sts_error(long status, const std::string& code) {
+  return {status, "<ErrorResponse><Error><Code>" + code +
+                      "</Code><Message>why</Message></Error></ErrorResponse>"};
+}
+
+TEST_CASE_FIXTURE(Scripted,
+                  "errors of credential services are retried within a bound, and quoted") {
+  file("AWS_WEB_IDENTITY_TOKEN_FILE", "jwt");
+  retries.keep_trying_for = std::chrono::minutes(1);
+  SUBCASE("transient") {
+    responses.assign(7, sts_error(400, "IDPCommunicationError"));
+    responses.push_back({200,
+                         "<R><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>id</"
+                         "AccessKeyId><SecretAccessKey>s</SecretAccessKey></Credentials></"
+                         "AssumeRoleWithWebIdentityResult></R>"});
+    CHECK(put());
+  }
+  SUBCASE("lasting") {
+    responses.assign(100, {503, "busy"});
+    CHECK(fails(put(), Code::kDeadlineExceeded, "status 503 busy"));
+    CHECK_FALSE(responses.empty());
+  }
+  SUBCASE("permanent") {
+    responses = {sts_error(403, "AccessDenied")};
+    const auto denied = put();
+    REQUIRE(fails(denied, Code::kUnauthenticated, "AccessDenied: why"));
+    CHECK_FALSE(has(denied.error().message, "AWS_ACCESS_KEY_ID"));
+    CHECK(requests.size() == 1);
+  }
+}
+
+TEST_CASE_FIXTURE(Scripted,
+                  "a listing decides whether a denied or a bare 404 response means absence") {
+  use_fixed_keys();
+  const HttpResponse denied = s3_error(403, "AccessDenied"), bare{404, "<html>no route</html>"};
+  const HttpResponse listed{
+      200, "<ListBucketResult><Contents><Key>etcd/t/1</Key></Contents></ListBucketResult>"};
+  const HttpResponse unlisted{
+      200, "<ListBucketResult><Contents><Key>etcd/t/1.part</Key></Contents></ListBucketResult>"};
+  for (const HttpResponse& response : {denied, bare}) {
+    responses = {response, unlisted};
+    CHECK(fails(get(0, 1), Code::kNotFound));
+  }
+  for (const HttpResponse& listing : {listed, denied}) {
+    responses = {denied, listing};
+    CHECK(fails(get(0, 1), Code::kPermissionDenied, "AccessDenied"));
+  }
+  responses = {bare, listed, {206, "a"}};
+  CHECK(get(0, 1) == "a");
+  // A server that sends nothing else is a wrong endpoint, so --retry-for does not apply.
+  retries.keep_trying_for = std::chrono::minutes(10);
+  responses.assign(9, bare);
+  CHECK(fails(read_catalog(*open().value()), Code::kDeadlineExceeded, "404"));
+  CHECK(responses.size() == 4);
 }
 
 TEST_CASE_FIXTURE(Scripted, "a request is corrected from the server's response") {

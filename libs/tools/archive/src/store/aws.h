@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -9,6 +11,7 @@
 #include "store/aws_file.h"
 #include "truss/archive/s3.h"
 #include "truss/archive/times.h"
+#include "truss/common/executor.h"
 
 namespace truss::archive {
 
@@ -68,17 +71,23 @@ struct AwsCredentials {
 };
 
 /// Finds credentials in the same order as the AWS tools: variables, web identity, profile,
-/// container role, instance role. Reloads them every few minutes and before they expire.
+/// container role, instance role. Reloads them every few minutes and before they expire. While
+/// the credentials of a service are valid, their reload runs in the background.
 /// *Thread:* any.
 class AwsCredentialChain {
  public:
-  /// Both arguments are borrowed.
-  AwsCredentialChain(const Host& host, Http& http) : host_(host), http_(http) {}
-  /// *Errors:* kUnauthenticated.
+  /// `host` and `http` are borrowed. The optional `warn` receives failures of background reloads.
+  AwsCredentialChain(const Host& host, Http& http, std::function<void(const std::string&)> warn)
+      : host_(host), http_(http), warn_(std::move(warn)) {}
+  /// Cancels a background reload, and waits for it.
+  ~AwsCredentialChain();
+  /// *Errors:* kDeadlineExceeded if a retry may succeed; otherwise kUnauthenticated.
   Result<AwsCredentials> get();
   /// Reloads the credentials after the server has rejected `rejected`. Returns whether they
-  /// changed.
-  bool renew(const AwsCredentials& rejected);
+  /// changed. *Errors:* those of get().
+  Result<bool> renew(const AwsCredentials& rejected);
+  /// Returns whether a credential service has reported a transient error, so it is worth waiting.
+  bool service_has_responded() const { return service_has_responded_; }
   /// Returns whether the credentials can change while this process runs.
   bool renewable() const { return host_.variable("AWS_ACCESS_KEY_ID").empty(); }
 
@@ -87,21 +96,35 @@ class AwsCredentialChain {
   enum class Source : std::uint8_t { kWebIdentity, kCredentialsFile, kConfigFile, kRole };
 
   Result<Source> select_source(const AwsSettings& settings) const;
-  Result<> reload();
+  /// Returns the credentials unless the caller must wait for a reload. Starts a background reload
+  /// if one is due.
+  std::optional<AwsCredentials> current();
+  std::optional<AwsCredentials> known();
+  /// Requires `reload_mutex_`, as do all functions below.
+  Result<AwsCredentials> reload();
   Result<AwsCredentials> find();
   Result<AwsCredentials> of_web_identity(const AwsSettings& settings);
   Result<AwsCredentials> of_container(const std::string& url);
   Result<AwsCredentials> of_instance(const AwsSettings& settings);
-  Result<std::string> fetch(const HttpRequest& request);
+  Result<std::string> fetch(HttpRequest request);
   Result<std::string> token_in(const std::string& path);
 
   const Host& host_;
   Http& http_;
-  std::mutex mutex_;
-  std::optional<AwsCredentials> known_;
+  const std::function<void(const std::string&)> warn_;
+  std::atomic<bool> closing_{false};
+  std::atomic<bool> service_has_responded_{false};
+
+  std::mutex reload_mutex_;        ///< Held during a reload. It is locked before `mutex_`.
   Source source_ = Source::kRole;  ///< The source that was last selected.
   std::string sts_url_;  ///< Like the S3 server, it does not change once it has been used.
+
+  std::mutex mutex_;  ///< Guards the members below, and is never held during I/O.
+  std::optional<AwsCredentials> known_;
+  bool from_service_ = false;  ///< Reloading `known_` takes a request, which can be slow.
+  bool reloading_ = false;     ///< `reloader_` is at work.
   MonoTime reload_at_;
+  Thread reloader_;
 };
 
 }  // namespace truss::archive

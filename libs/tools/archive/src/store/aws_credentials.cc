@@ -3,6 +3,7 @@
 #include <pugixml.hpp>
 
 #include "store/aws.h"
+#include "store/s3_response.h"
 #include "truss/common/text_file.h"
 #include "truss/json/json.h"
 
@@ -12,8 +13,12 @@ namespace {
 /// AWS issues new credentials at least five minutes before the current ones expire.
 constexpr Duration kReloadInterval = std::chrono::minutes(4);
 constexpr Duration kShortestReloadInterval = std::chrono::seconds(1);
+constexpr Duration kReloadRetryInterval = std::chrono::seconds(10);
 /// The timeout for the metadata services of the container and of the instance.
 constexpr auto kLocalTimeout = std::chrono::seconds(2);
+
+constexpr const char* kCredentialAdvice =
+    "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
 
 std::optional<Time> expiration_in(const std::string& text) {
   const auto time = parse_time(text, {}, "UTC");
@@ -86,40 +91,79 @@ Result<std::string> metadata_url_of(const AwsSettings& settings) {
   return fail(Code::kInvalidArgument, "ec2_metadata_service_endpoint_mode must be IPv4 or IPv6");
 }
 
+/// Explains why no credentials were found. Only a missing source is cured by setting keys.
+Unexpected no_credentials(const Result<AwsCredentials>& found) {
+  if (found)
+    return fail(Code::kUnauthenticated, std::string("no credentials for S3: ") + kCredentialAdvice);
+  const Code code = found.error().code;
+  if (code == Code::kDeadlineExceeded || code == Code::kUnauthenticated)
+    return fail(code, "failed to get credentials for S3: " + found.error().message);
+  return fail(Code::kUnauthenticated,
+              "no credentials for S3 (" + found.error().message + "): " + kCredentialAdvice);
+}
+
 }  // namespace
 
+AwsCredentialChain::~AwsCredentialChain() {
+  closing_ = true;
+  reloader_.join();
+}
+
 Result<AwsCredentials> AwsCredentialChain::get() {
-  const std::lock_guard lock(mutex_);
-  if (known_ && host_.clock.now() < reload_at_) return *known_;
-  const auto reloaded = reload();
-  // If the reload failed, the previous credentials may still be valid.
-  if (known_) return *known_;
-  return Unexpected(reloaded.error());
+  if (auto credentials = current()) return *std::move(credentials);
+  const std::lock_guard lock(reload_mutex_);
+  if (auto credentials = current()) return *std::move(credentials);  // Another thread was first.
+  auto reloaded = reload();
+  // If the reload failed, the server may still accept the previous credentials.
+  if (auto credentials = known()) return *std::move(credentials);
+  return reloaded;
 }
 
-bool AwsCredentialChain::renew(const AwsCredentials& rejected) {
+std::optional<AwsCredentials> AwsCredentialChain::known() {
   const std::lock_guard lock(mutex_);
-  if (known_ == rejected) (void)reload();
-  return known_ != rejected;
+  return known_;
 }
 
-Result<> AwsCredentialChain::reload() {
-  const auto found = find();
+std::optional<AwsCredentials> AwsCredentialChain::current() {
+  const std::lock_guard lock(mutex_);
+  if (!known_ || host_.clock.now() < reload_at_) return known_;
+  if (!from_service_ || (known_->expires && *known_->expires <= time_now(host_.clock)))
+    return std::nullopt;
+  if (std::exchange(reloading_, true)) return known_;
+  reloader_.join();
+  reloader_ = Thread("credentials", [this] {
+    const std::lock_guard reload_lock(reload_mutex_);
+    if (const auto reloaded = reload(); !reloaded && warn_ && !closing_)
+      warn_(reloaded.error().message + "; using the previous credentials, and retrying");
+    const std::lock_guard state_lock(mutex_);
+    reloading_ = false;
+  });
+  return known_;
+}
+
+Result<bool> AwsCredentialChain::renew(const AwsCredentials& rejected) {
+  const std::lock_guard lock(reload_mutex_);
+  if (known() != rejected) return true;
+  TRUSS_ASSIGN(const AwsCredentials renewed, reload());
+  return renewed != rejected;
+}
+
+Result<AwsCredentials> AwsCredentialChain::reload() {
+  auto found = find();
+  const std::lock_guard lock(mutex_);
   if (!found || found->access_key.empty() || found->secret_key.empty()) {
-    // Retry after ten seconds.
-    reload_at_ = host_.clock.now() + kReloadInterval / 24;
-    return fail(Code::kUnauthenticated,
-                "no credentials for S3" + (found ? "" : " (" + found.error().message + ")") +
-                    ": set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE");
+    reload_at_ = host_.clock.now() + kReloadRetryInterval;
+    return no_credentials(found);
   }
   known_ = *found;
+  from_service_ = renewable() && (source_ == Source::kWebIdentity || source_ == Source::kRole);
   // Reload after the regular interval, or after half of the remaining lifetime if that is sooner.
   auto interval = std::chrono::floor<Time::duration>(kReloadInterval);
   if (found->expires)
     interval =
         std::clamp((*found->expires - time_now(host_.clock)) / 2, Time::duration(0), interval);
   reload_at_ = host_.clock.now() + std::max<Duration>(interval, kShortestReloadInterval);
-  return {};
+  return found;
 }
 
 /// Fails if the AWS CLI would use a source that is not supported, because any other source would
@@ -164,7 +208,10 @@ Result<AwsCredentials> AwsCredentialChain::find() {
     return of_container(url);
   if (absl::AsciiStrToLower(variable("AWS_EC2_METADATA_DISABLED")) == "true")
     return AwsCredentials{};
-  return of_instance(settings);
+  // Most machines have no instance role. Their metadata service is silent or absent.
+  auto found = of_instance(settings);
+  if (!found && !known() && !service_has_responded_) found.error().code = Code::kNotFound;
+  return found;
 }
 
 Result<AwsCredentials> AwsCredentialChain::of_web_identity(const AwsSettings& settings) {
@@ -220,11 +267,14 @@ Result<AwsCredentials> AwsCredentialChain::of_instance(const AwsSettings& settin
   return fetch(request).map(credentials_in_json);
 }
 
-Result<std::string> AwsCredentialChain::fetch(const HttpRequest& request) {
-  TRUSS_ASSIGN(HttpResponse response, http_.send(request));
-  if (response.status == 200) return std::move(response.body);
-  return fail(Code::kUnauthenticated,
-              request.url + " responded with status " + std::to_string(response.status));
+Result<std::string> AwsCredentialChain::fetch(HttpRequest request) {
+  request.canceled = [this] { return closing_.load(); };
+  auto response = http_.send(request);
+  if (!response) return fail(request.url, response.error());
+  if (response->status == 200) return std::move(response->body);
+  const Error error = credential_error_in(*response);
+  if (error.code == Code::kDeadlineExceeded) service_has_responded_ = true;
+  return fail(request.url, error);
 }
 
 Result<std::string> AwsCredentialChain::token_in(const std::string& path) {

@@ -74,6 +74,15 @@ class Transfer {
     set(CURLOPT_LOW_SPEED_TIME, seconds);
     set(CURLOPT_LOW_SPEED_LIMIT, 1L);
     if (request_.direct) set(CURLOPT_PROXY, "");
+    if (request_.canceled) {
+      set(CURLOPT_NOPROGRESS, 0L);
+      set(CURLOPT_XFERINFOFUNCTION, &on_progress);
+      set(CURLOPT_XFERINFODATA, this);
+    }
+    // As in the AWS CLI, a bundle replaces the system's CAs, which libcurl also finds in a
+    // directory.
+    if (!request_.ca.file.empty() || !request_.ca.pem.empty())
+      set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
     if (!request_.ca.file.empty()) set(CURLOPT_CAINFO, request_.ca.file.c_str());
     if (const std::string& pem = request_.ca.pem; !pem.empty()) {
       curl_blob blob{const_cast<char*>(pem.data()), pem.size(), CURL_BLOB_COPY};
@@ -144,6 +153,9 @@ class Transfer {
   static std::size_t on_header(char* bytes, std::size_t, std::size_t size, void* transfer) {
     static_cast<Transfer*>(transfer)->add_header({bytes, size});
     return size;
+  }
+  static int on_progress(void* transfer, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+    return static_cast<Transfer*>(transfer)->request_.canceled() ? 1 : 0;
   }
   static Code code_of(CURLcode code) {
     if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)

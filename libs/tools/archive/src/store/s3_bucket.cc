@@ -31,7 +31,7 @@ S3Bucket::S3Bucket(Host host, std::unique_ptr<Http> http, S3Config config, Retry
       http_(std::move(http)),
       config_(std::move(config)),
       retries_(std::move(retries)),
-      credentials_(host_, *http_),
+      credentials_(host_, *http_, retries_.warn),
       signing_{config_.region} {}
 
 S3Result S3Bucket::send(const S3Call& call) {
@@ -51,7 +51,8 @@ S3Result S3Bucket::send(const S3Call& call) {
     if (response.error().code != Code::kDeadlineExceeded) return failure;
     if (++attempts >= kMinS3Attempts) {
       // A server that has never responded is more likely misconfigured than overloaded.
-      if (!has_responded_ || host_.clock.now() - start >= period) return failure;
+      const bool responded = has_responded_ || credentials_.service_has_responded();
+      if (!responded || host_.clock.now() - start >= period) return failure;
       if (attempts == kMinS3Attempts && retries_.warn) {
         retries_.warn("S3 bucket " + config_.bucket + ": " + response.error().message +
                       "; retrying for up to " +
@@ -77,14 +78,23 @@ S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool&
   sent.headers = signed_headers(sent, credentials, signing.region,
                                 time_now(host_.clock) + signing.clock_offset);
   TRUSS_ASSIGN(HttpResponse response, http_->send(sent));
-  has_responded_ = true;
   const std::optional<S3Error> error = s3_error_in(response);
+  // A wrong endpoint responds with a bare 404 too.
+  if (!error || !error->is_bare_not_found()) has_responded_ = true;
   if (!error) {
     if (call.check) TRUSS_TRY(call.check(response));
     return response;
   }
-  corrected = correct(*error, signing, credentials);
   Error failure = error->to_error();
+  if (error->may_mean_absent() && call.is_absent && call.is_absent()) {
+    failure.code = Code::kNotFound;
+    return tl::make_unexpected(S3Failure(std::move(failure), error->status));
+  }
+  const Result<bool> correction = correct(*error, signing, credentials);
+  corrected = correction.value_or(false);
+  if (!correction) failure.message += "; " + correction.error().message;
+  if (!correction && correction.error().code == Code::kDeadlineExceeded)
+    failure.code = Code::kDeadlineExceeded;
   // The agent that renews the credentials may only be late.
   if (error->code == "ExpiredToken" && credentials_.renewable())
     failure.code = Code::kDeadlineExceeded;
@@ -92,8 +102,8 @@ S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool&
 }
 
 /// Adopts the region or time in an error, or renews the credentials. Returns whether any changed.
-bool S3Bucket::correct(const S3Error& error, const Signing& used,
-                       const AwsCredentials& credentials) {
+Result<bool> S3Bucket::correct(const S3Error& error, const Signing& used,
+                               const AwsCredentials& credentials) {
   // A redirect changes only the region. Credentials never go to a host that a response names.
   if (!error.region.empty() && error.region != used.region && error.status < 404) {
     const std::lock_guard lock(mutex_);
@@ -105,7 +115,8 @@ bool S3Bucket::correct(const S3Error& error, const Signing& used,
     signing_.clock_offset = *error.server_time - time_now(host_.clock);
     return true;
   }
-  return error.to_error().code == Code::kPermissionDenied && credentials_.renew(credentials);
+  if (error.to_error().code != Code::kPermissionDenied) return false;
+  return credentials_.renew(credentials);
 }
 
 bool S3Bucket::pause(Duration time) const {

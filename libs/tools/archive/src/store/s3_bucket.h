@@ -36,6 +36,8 @@ struct S3Call {
   /// Checks a successful response. kDeadlineExceeded makes S3Bucket retry the request.
   std::function<Result<>(HttpResponse&)> check{};
   Duration min_retry_period{};  ///< Extends RetryPolicy::keep_trying_for.
+  /// Called after an error for which S3Error::may_mean_absent(). True turns it into kNotFound.
+  std::function<bool()> is_absent{};
 };
 
 /// An error with the HTTP status of the response that reported it, or 0 if none did.
@@ -68,8 +70,9 @@ class S3Bucket {
   /// Sets `corrected` if the response revealed a mistake that the next attempt will not repeat.
   S3Result attempt(const S3Call& call, const HttpRequest& request, bool& corrected);
   /// Adopts the region or the time that an error reports, or renews the credentials. Returns
-  /// whether anything has changed, so that an immediate retry is useful.
-  bool correct(const S3Error& error, const Signing& used, const AwsCredentials& credentials);
+  /// whether anything has changed, so that an immediate retry is useful. *Errors:* the renewal's.
+  Result<bool> correct(const S3Error& error, const Signing& used,
+                       const AwsCredentials& credentials);
   /// Returns false if the policy's `stop` interrupted the pause.
   bool pause(Duration time) const;
 

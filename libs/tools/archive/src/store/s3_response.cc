@@ -43,6 +43,7 @@ Code code_of_s3_error(const S3Error& error) {
       is_one_of(error.code,
                 {"AccessDenied", "ExpiredToken", "InvalidToken", "TokenRefreshRequired"}))
     return Code::kPermissionDenied;
+  if (error.is_bare_not_found()) return Code::kDeadlineExceeded;
   if (status == 404 || is_one_of(error.code, {"NoSuchKey", "NoSuchUpload"})) return Code::kNotFound;
   if (status == 416) return Code::kOutOfRange;
   const bool transient = status / 100 == 2 || status == 307 || status == 408 || status == 409 ||
@@ -68,7 +69,7 @@ Error S3Error::to_error() const {
   if (status == 301) text += " (set AWS_REGION or AWS_ENDPOINT_URL to the bucket's location)";
   if (kind == Code::kUnavailable)
     text += " (the object is in cold storage and must be retrieved before it can be read)";
-  return {kind, text};
+  return {kind, text, code == "NoSuchBucket" ? kNoBucketErrno : 0};
 }
 
 std::optional<S3Error> s3_error_in(const HttpResponse& response) {
@@ -97,6 +98,25 @@ std::optional<S3Error> s3_error_in(const HttpResponse& response) {
       date > absl::UnixEpoch() && date != absl::InfiniteFuture())
     error.server_time = Time(Time::duration(absl::ToUnixMillis(date)));
   return error;
+}
+
+Error credential_error_in(const HttpResponse& response) {
+  pugi::xml_document document;
+  document.load_buffer(response.body.data(), response.body.size());
+  const pugi::xml_node node = document.document_element().child("Error");
+  const std::string code = node.child_value("Code");
+  // The metadata services respond with plain text or JSON.
+  std::string words = code.empty() ? response.body : code + ": " + node.child_value("Message");
+  absl::StripAsciiWhitespace(&words);
+  const long status = response.status;
+  // STS also reports InvalidIdentityToken if it cannot fetch the identity provider's keys.
+  const bool transient =
+      status == 408 || status == 429 || (status >= 500 && status != 501) ||
+      is_one_of(code, {"IDPCommunicationError", "InvalidIdentityToken", "Throttling",
+                       "ThrottlingException", "RequestLimitExceeded"});
+  return {transient ? Code::kDeadlineExceeded : Code::kUnauthenticated,
+          "status " + std::to_string(status) + (words.empty() ? "" : " ") +
+              printable(ByteView(words).substr(0, 300))};
 }
 
 std::string xml_field(ByteView document, const char* name) {

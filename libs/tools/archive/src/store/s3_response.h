@@ -20,10 +20,21 @@ struct S3Error {
 
   /// Maps the response to an Error. kDeadlineExceeded means that a retry may succeed.
   Error to_error() const;
+  /// Returns whether this is a 404 that does not come from S3, but from a gateway in front of it.
+  bool is_bare_not_found() const { return status == 404 && code.empty(); }
+  /// Returns whether only a listing can tell if the object exists. Ceph denies access to a missing
+  /// object if the permission to list is limited to a prefix.
+  bool may_mean_absent() const {
+    return is_bare_not_found() || (status == 403 && code == "AccessDenied");
+  }
 };
 /// Returns the error in a response, or nullopt on success. Servers also send errors with status
 /// 200.
 std::optional<S3Error> s3_error_in(const HttpResponse& response);
+
+/// Returns the error in the response of STS or of a metadata service, with the service's own words.
+/// Its code is kDeadlineExceeded if a retry may succeed, and otherwise kUnauthenticated.
+Error credential_error_in(const HttpResponse& response);
 
 /// Returns the text of a child of the document's root element, or "" if there is no such child.
 std::string xml_field(ByteView document, const char* name);

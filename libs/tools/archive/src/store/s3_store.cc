@@ -66,7 +66,9 @@ class S3Store final : public Store {
   Result<std::unique_ptr<Upload>> create(const std::string& name) override;
 
   Result<> remove(const std::string& name) override {
-    const auto response = bucket_->send({prefix_ + name, "", {.method = "DELETE"}});
+    S3Call call{prefix_ + name, "", {.method = "DELETE"}};
+    call.is_absent = [&] { return is_unlisted(call.key); };
+    const auto response = bucket_->send(call);
     if (response || response.error().code == Code::kNotFound) return {};
     return Unexpected(response.error());
   }
@@ -134,9 +136,18 @@ class S3Store final : public Store {
       TRUSS_ASSIGN(part, range_in(std::move(response), range));
       return {};
     };
+    call.is_absent = [&] { return is_unlisted(key); };
     const auto response = bucket_->send(call);
     if (response || response.error().code == Code::kOutOfRange) return part;
     return Unexpected(response.error());
+  }
+
+  /// Returns whether a complete listing shows that the object `key` does not exist.
+  bool is_unlisted(const std::string& key) {
+    bool listed = false;
+    const auto next =
+        list_page(key, "", "", [&](const std::string& rest) { listed |= rest.empty(); });
+    return next && next->empty() && !listed;
   }
 
   /// Returns the token of the next page, or "" after the last page.

@@ -37,6 +37,7 @@ struct HttpRequest {
   std::chrono::seconds idle_timeout{20};  ///< The longest time without a byte in either direction.
   bool direct = false;                    ///< Bypass any proxy that the environment configures.
   CaBundle ca{};
+  std::function<bool()> canceled{};  ///< Polled about once a second. True ends the request.
 };
 
 struct HttpResponse {
@@ -70,7 +71,7 @@ struct RetryPolicy {
   /// Further attempts are made for this long, provided that the server has responded at least once.
   Duration keep_trying_for{};
   std::function<bool()> stop{};                    ///< Returning true cancels retries and listings.
-  std::function<void(const std::string&)> warn{};  ///< Reports that a request is being retried.
+  std::function<void(const std::string&)> warn{};  ///< Reports a failure that is being retried.
   std::function<std::uint64_t()> random{};         ///< The source of jitter.
 };
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -59,6 +60,9 @@ class Store {
   /// \param name, bytes  an existing object and its content, which the test may store again
   virtual Result<bool> test_exclusive_create(const std::string& name, ByteView bytes) = 0;
 };
+
+/// The `sys_errno` of the kInvalidArgument error for a bucket that does not exist.
+inline constexpr int kNoBucketErrno = ENXIO;
 
 /// The suffix of a file that is still being written.
 inline constexpr ByteView kUnfinishedSuffix = ".part";
