@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <mutex>
 #include <optional>
 #include <ostream>
 #include <thread>
@@ -103,12 +104,19 @@ Result<> run_archive(const Session& session, const ArchiveArguments& args, tool:
     if (std::this_thread::get_id() == archiver_thread) monitor.on_activity();
     return interrupted.raised();
   };
+  std::mutex log_mutex;  // The store logs from its own threads.
   options.log = [&](bool warning, const std::string& message) {
+    const std::lock_guard lock(log_mutex);
     console.err << log_line(session, warning, message) << std::flush;
   };
   const archive::Host host = archiver_host(session, args);
+  const auto warn = [&](const std::string& message) {
+    monitor.on_warning(message);
+    options.log(true, message);
+  };
   TRUSS_ASSIGN(const auto store,
-               archive::open_store(host, args.to, {.stop = options.stop, .random = entropy64}));
+               archive::open_store(host, args.to,
+                                   {.stop = options.stop, .warn = warn, .random = entropy64}));
   std::optional<MetricsServer> server;
   if (!args.listen_metrics.empty()) {
     const auto bound = server.emplace(session.clock, monitor).listen(args.listen_metrics);
@@ -154,7 +162,8 @@ void add_archive(tool::Command& root, Session& session,
       .describe(
           "An archive holds the backups of one cluster, and of any cluster restored from those "
           "backups. You can run several archivers for one archive: only one archiver writes at a "
-          "time, and another takes over if the writer fails.")
+          "time, and another takes over if the writer fails. If the archive vanishes, as when its "
+          "volume is unmounted, the archiver exits with code 4.")
       .describe(
           "Configure S3 as you would for the AWS CLI. AWS_ENDPOINT_URL and AWS_REGION select the "
           "server. Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from "

@@ -34,6 +34,20 @@ tool::Option ArchiveOptions::wal_dir_option() {
           .default_text = ""};
 }
 
+tool::Option ArchiveOptions::outdated_auth_option() {
+  return {
+      .names = "--allow-outdated-auth",
+      .value_name = "",
+      .help =
+          "restore a state of a backup archive although users, roles, passwords or `auth enable` "
+          "changed between that state and its base backup. The restored cluster gets the base "
+          "backup's settings. Insecure: it may serve keys to clients that had no access to them",
+      .to = &allow_outdated_auth,
+      .choices = {},
+      .hint = tool::Hint::kNone,
+      .default_text = ""};
+}
+
 void ArchiveOptions::add_keys_to(tool::Command& command) {
   command.option("--decrypt-with", "FILE",
                  "decrypt the backup archive with the private key in this file; repeat the flag to "

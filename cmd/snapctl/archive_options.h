@@ -16,12 +16,15 @@ struct ArchiveOptions {
   std::string scratch;  ///< the directory for temporary files
   std::string wal_dir;  ///< the separate WAL of a source that is a data directory
   std::vector<std::string> key_files;
-  std::uint64_t timeline = 0;  ///< selects one unbroken run of revisions; 0 if not given
+  std::uint64_t timeline = 0;        ///< selects one unbroken run of revisions; 0 if not given
+  bool allow_outdated_auth = false;  ///< see archive::RestoreOptions
   /// How long a request to an overloaded or interrupted S3 server is retried.
   Duration retry_for = std::chrono::minutes(10);
 
   tool::Option scratch_option();
   tool::Option wal_dir_option();
+  /// Returns the option --allow-outdated-auth of `restore`.
+  tool::Option outdated_auth_option();
   void add_keys_to(tool::Command& command);
   /// Adds --timeline, --decrypt-with, --scratch and --retry-for.
   void add_to(tool::Command& command);

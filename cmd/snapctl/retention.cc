@@ -20,9 +20,9 @@ struct RetentionArguments {
 };
 
 /// Returns the retention to apply: the flags, with defaults from the archive's last segment.
-/// Returns nullopt if the period is unknown, because guessing it could delete backups.
-std::optional<archive::Retention> retention_of(const archive::Archive& opened,
-                                               const archive::RetentionFlags& flags) {
+/// Fails if the period is unknown, because guessing it could delete backups.
+Result<archive::Retention> retention_of(const archive::Archive& opened,
+                                        const archive::RetentionFlags& flags) {
   const archive::ObjectHeader end = opened.catalog.last_segment.value_or(archive::ObjectHeader{});
   // The recorded retention may be outdated if a later object cannot be read.
   const bool is_last =
@@ -33,10 +33,8 @@ std::optional<archive::Retention> retention_of(const archive::Archive& opened,
   const std::string cause =
       "the archive does not record its retention, because a release before 0.5 wrote its last "
       "segment or that segment cannot be read; ";
-  if (!flags.keep) {
-    opened.warn(cause + "no backup is deleted unless you pass --keep");
-    return std::nullopt;
-  }
+  if (!flags.keep)
+    return fail(Code::kFailedPrecondition, cause + "no backup is deleted unless you pass --keep");
   const archive::Retention retention = flags.over(recorded.value_or(archive::Retention{}));
   if (!flags.keep_base_backups) opened.warn(cause + "using " + archive::retention_text(retention));
   return retention;
@@ -49,18 +47,17 @@ Result<tool::Record> run_prune(const Session& session, const RetentionArguments&
   for (const archive::Problem& problem : opened.catalog.problems) {
     if (!problem.in_cold_storage()) opened.warn(problem.what);
   }
-  const auto retention = retention_of(opened, args.retention);
+  TRUSS_ASSIGN(const archive::Retention retention, retention_of(opened, args.retention));
   const archive::PrunePlan plan =
-      retention ? archive::plan_prune(opened.catalog, {.retention = *retention,
-                                                       .now = archive::time_now(session.clock),
-                                                       .trust_clock = args.trust_clock})
-                : archive::PrunePlan{};
+      archive::plan_prune(opened.catalog, {.retention = retention,
+                                           .now = archive::time_now(session.clock),
+                                           .trust_clock = args.trust_clock});
   if (!args.dry_run) TRUSS_TRY(archive::prune(*opened.store, plan, [] { return false; }));
   tool::Record record;
   record.add("expired bases", "bases", std::uint64_t{plan.base_backups.size()})
       .add("expired segments", "segments", std::uint64_t{plan.segments.size()})
       .add("deleted", "deleted", !args.dry_run);
-  if (retention) add_retention(record, *retention);
+  add_retention(record, retention);
   if (opened.catalog.spans.empty()) return record;
   const archive::ObjectHeader oldest =
       plan.oldest_kept.value_or(opened.catalog.spans.front().base_backup);
@@ -99,7 +96,7 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
       .describe(
           "Deletes expired base backups and changes. You can still restore to any time in the "
           "retention period (--keep), which by default is the archiver's. If the archiver is older "
-          "than release 0.5, nothing is deleted without --keep. The archiver also deletes expired "
+          "than release 0.5, the command needs --keep. The archiver also deletes expired "
           "data after each base "
           "backup. This command can run while an archiver is writing, and needs no encryption key. "
           "The age of a backup is counted back from the archive's last update, and includes only "

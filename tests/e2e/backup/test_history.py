@@ -186,14 +186,31 @@ def test_a_standby_takes_over_and_the_old_writer_stays_fenced(member, archive):
 
 
 @against_etcd()
-def test_an_emptied_destination_gets_a_base(lab, member, archive):
+def test_a_writer_and_its_standby_exit_if_the_archive_vanishes(lab, member, archive):
     member.put("a", "1")
-    archiver = archive.follow(member)
-    archive.address.rename(lab.dir / "moved away")
-    archive.finish(archiver)
-    assert "the destination has changed" in archiver.log
-    assert "is missing" in archive.reasons()[0]
-    assert archive.records() == records(member)
+    archivers = [archive.follow(member), archive.spawn([member])]
+    archivers[1].wait_for_log("standing by|following")
+    for archiver in archivers:
+        freeze(archiver)
+    archive.address.rename(lab.dir / "unmounted")
+    for archiver in archivers:
+        archiver.resume()
+        assert archiver.wait() == 4 and "has vanished" in archiver.log
+    shutil.rmtree(archive.address, ignore_errors=True)  # A segment may have been on its way.
+    (lab.dir / "unmounted").rename(archive.address)
+    archive.finish(archive.follow(member))
+    assert (len(archive.reasons()), archive.records()) == (1, records(member))
+
+
+@pytest.mark.parametrize("loss", ["emptied", "deleted"])
+def test_an_archiver_exits_if_its_bucket_vanishes(member, bucket, bucket_archive, loss):
+    archiver = bucket_archive.follow(member)
+    with bucket.backend.lock:
+        bucket.backend.objects.clear()
+        if loss == "deleted":
+            bucket.backend.rule = lambda *_: s3.error(404, "NoSuchBucket")
+    assert archiver.wait() == 4 and "has vanished" in archiver.log
+    assert not [name for name in bucket.backend.objects if name.endswith(".base")]
 
 
 def test_a_destination_that_becomes_another_archive_is_left_alone(lab, member):
@@ -412,8 +429,7 @@ def test_a_new_timeline_leaves_no_gap_while_the_cluster_has_the_revisions(member
     archive.finish(archive.follow(member, *encrypt))
     assert len(archive.reasons()) > 1
     assert {revision: archive.records("--rev", revision, *decrypt) for revision in states} == states
-    result, found = archive.extract("--at", moment, *decrypt)
-    assert found == states[last] and "use --revision" in result.err
+    assert f"--rev {last} " in archive.command("get", "--at", moment, *decrypt, code=2).err
     archive.drill(member, *decrypt)
     keys = records(member)
     assert records(archive.replace(member, archive.address, *decrypt)) == keys
@@ -469,8 +485,8 @@ def test_etcds_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
     archiver.kill()
     archive.command("status", code=1)
     assert "--namespace" in archive.drill(member, code=1)["error"]
-    result, found = archive.extract()
-    assert found == {} and "--namespace" in result.err
+    assert "--namespace" in archive.command("get", code=5).err
+    assert archive.records("--timeline=1") == {}
     assert "do not match its snapshot" in archive.snapctl(*Archive(lab).archiver_words([proxy]), code=2).err
     archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
     assert archive.records() == records(member)

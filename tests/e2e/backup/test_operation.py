@@ -51,7 +51,7 @@ def test_a_local_time_needs_an_installed_zone(lab, member, archive):
 
 
 @pytest.mark.parametrize("cause", ["frozen", "stopped"])
-def test_a_time_in_a_gap_causes_a_warning(member, archive, cause):
+def test_a_time_in_a_gap_with_writes_is_an_error(member, archive, cause):
     archiver = archive.follow(member)
     freeze(archiver) if cause == "frozen" else archiver.stop()
     member.put("k", "1")
@@ -59,7 +59,17 @@ def test_a_time_in_a_gap_causes_a_warning(member, archive, cause):
     wait_for(lambda: time.time() > moment + 0.5, "the gap to grow")
     archiver.resume() if cause == "frozen" else archiver.launch()
     archive.finish(archiver)
-    assert "use --revision" in archive.extract("--at", utc(moment))[0].err
+    assert "--rev 1 " in archive.command("get", "--at", utc(moment), code=2).err
+
+
+@pytest.mark.parametrize("encrypted", [False, True], ids=["plain", "encrypted"])
+def test_a_time_in_a_gap_without_writes_is_restored(member, archive, encrypted):
+    encrypt, decrypt = archive.keygen() if encrypted else ((), ())
+    member.put("k", "1")
+    archive.finish(archive.follow(member, *encrypt))
+    moment = utc(time.time())
+    archive.finish(archive.follow(member, *encrypt))
+    assert archive.records("--at", moment, *decrypt) == records(member)
 
 
 @against_etcd()

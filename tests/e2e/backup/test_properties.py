@@ -1,6 +1,6 @@
 """Random sequences of faults around two archivers and two clusters with the same ID.
 
-Every read of the archive must return a state that the right cluster had at the requested point, warn, or fail with a reason.
+Every read of the archive must return a state that the right cluster had at the requested point, or fail with a reason.
 A seed fixes the sequence of actions. It does not fix the scheduling of the processes.
 """
 import dataclasses
@@ -11,12 +11,12 @@ import time
 
 import pytest
 
-from e2e.backup.archive import Clock, compact, records, seconds_of, transact, twin_of, utc
+from e2e.backup.archive import Clock, compact, records, transact, twin_of, utc
 from harness import wait_for
 
 MONTH = 30 * 86400
 STEPS = 24
-# A revision's time is its arrival at the archiver. With --every=50ms, a delay of more than 0.57 s causes a warning.
+# A revision's time is its arrival at the archiver. With --every=50ms, a delay of more than 0.57 s makes --at fail.
 ACCURACY = 0.6
 FIRST_SEED = int(os.environ.get("TRUSS_SEED", 100))
 LONG_SEEDS = [pytest.param(FIRST_SEED + i, marks=pytest.mark.long) for i in range(int(os.environ.get("TRUSS_ROUNDS", 40)))]
@@ -117,15 +117,13 @@ class World:
         for flags in (), by_revision, by_time:
             result, found = self.archive.extract(*flags, *self.decrypt, code=None)
             if result.code != 0:
-                assert result.code in (2, 4) and result.err.startswith("snapctl: "), result
+                assert result.code in (2, 4, 5) and result.err.startswith("snapctl: "), result
                 continue
             allowed = [state for state in self.states if flags != by_revision or state.revision == target.revision]
-            # An archiver that starts with a wrong clock cannot know it. The restore then warns of a gap of a month, and may give any state.
-            gap = re.search(r"gap from (\S+) to (\S+),", result.err)
-            if flags == by_time and not (gap and seconds_of(gap[2]) - seconds_of(gap[1]) > MONTH / 2):
+            if flags == by_time:
                 allowed = [state for state in allowed if state.requested <= moment + 0.002]
                 certain = [i for i, state in enumerate(allowed) if state.acknowledged < moment - ACCURACY]
-                allowed = allowed[certain[-1] if certain and "warning" not in result.err else 0:]
+                allowed = allowed[certain[-1] if certain and "clock had jumped" not in result.err else 0:]
             assert found in [state.records for state in allowed], f"get {flags} returned a wrong state: {result.err}"
 
 

@@ -37,7 +37,7 @@ def test_omitted_flags_take_the_recorded_retention(member, archive):
 def test_an_archive_without_a_recorded_retention_is_pruned_only_with_keep(lab):
     archive = Archive(lab, shutil.copytree(RECORDED, lab.dir / "recorded"))
     files = sorted(archive.address.glob("*/*"))
-    assert "unless you pass --keep" in archive.command("prune", "--trust-clock", "--keep-bases=1").err
+    assert "unless you pass --keep" in archive.command("prune", "--trust-clock", "--keep-bases=1", code=5).err
     assert sorted(archive.address.glob("*/*")) == files
     assert "using --keep 0s --keep-bases 2" in archive.command("prune", "--keep=1ms").err
     assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["bases"] == 1

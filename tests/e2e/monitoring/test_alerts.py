@@ -2,11 +2,12 @@
 import contextlib
 import itertools
 import os
+import shutil
 import time
 
 import pytest
 
-from e2e.backup.archive import Archive, Clock
+from e2e.backup.archive import Archive, Clock, freeze
 from e2e.cluster.test_database_repair import MARKERS, commit, corrupt, fill
 from e2e.cluster.test_lost_commit import lose_writes
 from e2e.cluster.workloads import exhaust_window
@@ -271,11 +272,19 @@ def test_a_certificate_that_is_not_renewed_in_time(lab):
     prometheus.wait_until_resolved("TrussCertificateExpiresSoon", "TrussCertificateExpiryImminent")
 
 
-def test_an_archiver_that_loses_its_destination_and_its_cluster_and_then_crashes(lab):
+def test_an_archiver_that_loses_its_last_segments_and_its_cluster_and_then_crashes(lab):
     member, archive, address = lab.member(), Archive(lab), f"127.0.0.1:{lab.port()}"
     archiver = archive.follow(member, "--listen-metrics", address, every="500ms")
+    freeze(archiver)
+    shutil.copytree(archive.address, lab.dir / "older")
+    archiver.resume()
+    for _ in range(2):
+        archive.reaches(member.put("a", "1"))
     prometheus = watch(lab, address)
-    archive.address.rename(lab.dir / "unmounted")
+    freeze(archiver)
+    archive.address.rename(lab.dir / "newer")
+    (lab.dir / "older").rename(archive.address)
+    archiver.resume()
     prometheus.wait_until_firing("TrussBackupDestinationChanged", address)
     member.kill()
     prometheus.wait_until_firing("TrussBackupUnhealthy", address)

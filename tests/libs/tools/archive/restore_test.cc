@@ -143,8 +143,9 @@ TEST_CASE("a time between two timelines is an error") {
   small.put("a", "never stored");
   small.begin_timeline();
   three_segments(small);
-  CHECK(small.keys_at() == "a=3 ");
-  CHECK(has(small.warnings, "timeline-000002 has no base"));
+  CHECK(fails(small.keys_at(), Code::kFailedPrecondition, "timeline-000002 has no base"));
+  CHECK(fails(small.keys_at(), Code::kFailedPrecondition, "pass --timeline 1"));
+  CHECK(small.keys_at({.timeline = 1}) == "a=3 ");
   small.take_base_backup();
   small.close_segment();
   CHECK(fails(small.keys_at({second(50)}), Code::kOutOfRange,
@@ -153,15 +154,56 @@ TEST_CASE("a time between two timelines is an error") {
   CHECK(small.prune_before(60) == 0U);
 }
 
-TEST_CASE("a time at which the archiver did not observe the cluster causes a warning") {
+TEST_CASE("a time at which the archiver did not observe the cluster is an error") {
   SmallArchive small;
   three_segments(small);
   small.writer.note(Tag::kUnobserved, second(45).time_since_epoch().count());
   three_segments(small);
-  for (const int at : {44, 47, 51}) {
-    CHECK(small.keys_at({second(at)}));
-    CHECK(has(small.warnings, "could not observe") == (at == 47));
+  CHECK(small.dry_run({second(44)}) == 4);
+  CHECK(fails(small.dry_run({second(47)}), Code::kOutOfRange, "--rev 4"));
+  CHECK(small.dry_run({second(51)}) == 5);
+  CHECK(small.warnings.empty());
+}
+
+TEST_CASE("a state after a change of authentication needs a new base or a flag") {
+  SmallArchive small;
+  three_segments(small);
+  small.writer.header().access = "enabled";
+  SUBCASE("with later keys") {
+    three_segments(small);
+    for (const Point& point : {Point{}, Point{.revision = 5}, Point{second(51)}})
+      CHECK(fails(small.dry_run(point), Code::kFailedPrecondition, "is --rev 4"));
+    CHECK(small.keys_at() == "a=3 ");  // Reading keys starts no server.
+    SystemProcess process;
+    testing::MemoryLogger log;
+    CHECK(
+        fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "authentication"));
   }
+  SUBCASE("without later keys") { small.close_segment(); }
+  CHECK(fails(small.dry_run(), Code::kFailedPrecondition, "--allow-outdated-auth"));
+  CHECK(small.dry_run({}, true));
+  CHECK(small.dry_run({.revision = 4}) == 4);
+  CHECK(small.dry_run({second(44)}) == 4);
+
+  const std::string base_backup =
+      small.path({1, small.writer.header().id.number, ObjectKind::kBaseBackup});
+  small.take_base_backup();
+  three_segments(small);
+  CHECK(small.dry_run());
+  // The previous base is no substitute for a corrupt one.
+  overwrite(base_backup, test_support::contents(base_backup) + "x");
+  CHECK(fails(small.dry_run(), Code::kFailedPrecondition, "--allow-outdated-auth"));
+}
+
+TEST_CASE("a base that was rewound across a change of authentication serves only later states") {
+  SmallArchive small;
+  three_segments(small);
+  small.begin_timeline();
+  small.writer.header().access_since = 6;
+  small.take_base_backup();
+  three_segments(small);
+  CHECK(fails(small.dry_run({.revision = 5}), Code::kFailedPrecondition, "is --rev 6"));
+  CHECK(small.dry_run({.revision = 6}) == 6);
 }
 
 TEST_CASE("a live key has its lease, whatever the listings say") {

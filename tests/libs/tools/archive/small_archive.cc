@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "format/crypto.h"
+#include "truss/common/testing/memory_logger.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/revision.h"
@@ -125,6 +126,17 @@ Result<std::string> SmallArchive::keys_at(const Point& point) {
   while (const auto kv = keys->next().value())
     text += std::string(kv->key) + "=" + std::string(kv->value) + " ";
   return text;
+}
+
+Result<std::int64_t> SmallArchive::dry_run(const Point& point, bool allow_outdated_auth) {
+  SystemProcess process;
+  testing::MemoryLogger log;
+  const RestoreOptions options{.point = point,
+                               .members = {{"", directory / "data"}},
+                               .dry_run = true,
+                               .allow_outdated_auth = allow_outdated_auth};
+  TRUSS_ASSIGN(const Restored restored, restore(open(), process, log, options));
+  return restored.moment.revision;
 }
 
 void overwrite(const std::string& path, const std::string& bytes) {

@@ -52,6 +52,8 @@ class SmallArchive {
       const std::function<bool()>& stop = [] { return false; });
   /// Returns the keys and values of a past state, in the form `a=1 b=2 `.
   Result<std::string> keys_at(const Point& point = {});
+  /// Returns the revision that a dry run of a restore selects.
+  Result<std::int64_t> dry_run(const Point& point = {}, bool allow_outdated_auth = false);
   std::string path(const ObjectId& id) const { return join_path(store->address(), id.name()); }
 
   test_support::TempDir directory;

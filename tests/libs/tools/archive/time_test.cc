@@ -34,9 +34,20 @@ TEST_CASE("a clock that is ahead for a moment does not freeze later times") {
   CHECK(small.keys_at({second(kMonth + 61)}) == "a=6 ");
   CHECK(small.keys_at({second(71)}) == "a=after ");
   CHECK(small.warnings.empty());
-  CHECK(small.keys_at({second(41)}) == "a=3 ");
-  CHECK(has(small.warnings, "gap"));
+  CHECK(fails(small.keys_at({second(41)}), Code::kOutOfRange, "--rev 3"));
   CHECK(fails(small.keys_at({second(500)}), Code::kOutOfRange));
+}
+
+TEST_CASE("a time in a gap is an error only if the cluster wrote during the gap") {
+  SmallArchive small;
+  put_after_jump(small, 0, {"2"});
+  small.jump_clock(100);
+  small.close_segment();
+  put_after_jump(small, 0, {"3"});
+  put_after_jump(small, 100, {"4"});
+  CHECK(small.keys_at({second(70)}) == "a=2 ");
+  CHECK(small.warnings.empty());
+  CHECK(fails(small.keys_at({second(170)}), Code::kOutOfRange, "--rev 3"));
 }
 
 TEST_CASE("a time that occurs twice is an error") {

@@ -335,6 +335,35 @@ TEST_CASE("a lost segment calls for a new base") {
   CHECK(why_not_restorable(small.open().catalog, {1, 4}).empty());
 }
 
+TEST_CASE("the latest state needs --timeline if the cluster has outlived its archive") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.close_segment();
+  TestWriter writer(small, "first");
+  SUBCASE("the archiver has lost its access") {
+    REQUIRE(writer.appender.raise_alert("permission denied", false));
+  }
+  SUBCASE("the archiver has closed the timeline") {
+    REQUIRE(writer.appender.raise_alert("the cluster is empty", true));
+    CHECK(small.keys_at() == "a=1 ");
+    REQUIRE(writer.append(WriterState::kClosed));
+  }
+  CHECK(fails(small.keys_at(), Code::kFailedPrecondition, "pass --timeline 1"));
+  CHECK(small.keys_at({.timeline = 1}) == "a=1 ");
+  CHECK(small.keys_at({.revision = 2}) == "a=1 ");
+}
+
+TEST_CASE("a stray segment does not hide that the archive has vanished") {
+  SmallArchive small;
+  small.close_segment();
+  small.close_segment();
+  const ObjectId base_backup{1, 1, ObjectKind::kBaseBackup};
+  REQUIRE(small.store->remove(base_backup.name()));
+  CHECK_FALSE(has_vanished(small.open().catalog, base_backup));
+  REQUIRE(small.store->remove(ObjectId{1, 1}.name()));
+  CHECK(has_vanished(small.open().catalog, base_backup));
+}
+
 TEST_CASE("a drill fails while the newest timeline has no base") {
   SmallArchive small;
   small.close_segment();

@@ -60,6 +60,8 @@ constexpr auto kObjectHeaderLayout = [](auto& header, auto& visit) {
   visit(40, header.keep_base_backups);
   visit(41, header.earlier_base_backups);
   visit(42, header.adjoins);
+  visit(43, header.access_since);
+  visit(44, header.cluster_replaced);
 };
 
 constexpr auto kBaseBackupTimeLayout = [](auto& base_backup, auto& field) {

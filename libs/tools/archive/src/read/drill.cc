@@ -117,28 +117,23 @@ Result<DrillResult> drill(const Archive& archive, Process& process, Logger& log,
   if (archive.catalog.spans.empty() && archive.catalog.problems.empty())
     return fail(Code::kDataLoss,
                 "the archive has no base backup, so nothing can be restored from it");
-  TRUSS_ASSIGN(const Location location, locate(*archive.store, archive.catalog, {}));
+  auto located = locate(*archive.store, archive.catalog, {});
+  // A stale archive is a finding of the drill, which no flag overrides.
+  if (!located && located.error().code == Code::kFailedPrecondition)
+    located.error().code = Code::kDataLoss;
+  TRUSS_ASSIGN(const Location location, std::move(located));
   const Span& span = location.spans.front();
   for (const Problem& problem : archive.catalog.problems) {
     if (problem.id > span.base_backup.id) return fail(problem.code, problem.what);
   }
   if (const std::string alert = archive.catalog.alert(); !alert.empty())
     return fail(Code::kDataLoss, alert);
-  if (const std::uint64_t newest = archive.catalog.timelines.back().number;
-      newest != span.base_backup.id.timeline)
-    return fail(
-        Code::kDataLoss,
-        timeline_directory(newest) +
-            " has no base, so the latest state cannot be restored; check the archiver's log");
-  if (span.end.writer_state == WriterState::kClosed)
-    return fail(Code::kDataLoss,
-                "the last timeline was closed and no new one has begun; check the archiver's log");
-  if (!location.warnings.empty()) return fail(Code::kDataLoss, location.warnings.front());
   warn_of_catalog(archive, location, {});
   const MonoTime start = archive.host.clock.now();
   DrillResult drilled{};
   ClusterHash hash;
   const auto restore_end = [&](RestorePlan& plan) -> Result<> {
+    if (!plan.outdated_auth.empty()) return fail(Code::kDataLoss, plan.outdated_auth);
     if (!plan.hash)
       return fail(
           Code::kDataLoss,

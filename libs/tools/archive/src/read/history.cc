@@ -70,7 +70,10 @@ Result<> history(const Archive& archive, const HistoryOptions& options, const Ke
     if (!options.since || span.base_backup.time >= *options.since)
       TRUSS_TRY(read_base_backup(*archive.store, archive.keys, span.base_backup.id, filter));
     SegmentCache segments(archive.host, *archive.store, span, SegmentCache::Reading::kOnce);
-    TRUSS_TRY(replay(segments, archive.keys, span, {}, filter));
+    const std::int64_t withdrawn = span.end.withdrawn_after;
+    const Point last{.revision =
+                         withdrawn == 0 ? 0 : std::max(withdrawn, span.base_backup.revision)};
+    TRUSS_TRY(replay(segments, archive.keys, span, last, filter));
   }
   return {};
 }

@@ -39,6 +39,8 @@ Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, cons
     text += "; the nearest earlier restorable state is " + state_text(before->end);
   if (after != spans.rend())
     text += "; the nearest later restorable state is " + state_text(after->base_backup);
+  if (point.time && (before != spans.end() || after != spans.rend()))
+    text += "; select a state with --rev";
   for (const Problem& problem : catalog.problems) {
     const bool between = (before == spans.end() || problem.id > before->end.id) &&
                          (after == spans.rend() || problem.id < after->base_backup.id);
@@ -55,6 +57,23 @@ Unexpected in_two_timelines(const ObjectHeader& older, const ObjectHeader& newer
                                           point_text(point) + "; choose one with --timeline N");
 }
 
+/// Returns why the cluster probably had later states than `end`, which is the last restorable one,
+/// or "" if nothing suggests that.
+std::string why_stale(const Catalog& catalog, const ObjectHeader& end) {
+  // Release 0.3 did not fence writers, so an older timeline may have outlived a newer one.
+  for (const Span& span : catalog.spans) {
+    if (end.epoch == 0 && span.end.id.timeline != end.id.timeline && span.end.time > end.time)
+      return "two archivers have forked this archive, and timeline " +
+             std::to_string(span.end.id.timeline) + " ends later, with " + state_text(span.end);
+  }
+  if (end.withdrawn_after != 0) return "";  // No flag restores withdrawn revisions.
+  if (const std::uint64_t newest = catalog.timelines.back().number; newest != end.id.timeline)
+    return timeline_directory(newest) + " has no base backup yet";
+  if (end.writer_state == WriterState::kClosed)
+    return "the archiver has closed the last timeline and has not begun a new one yet";
+  return end.cluster_replaced ? "" : catalog.alert();
+}
+
 /// Fails if a problem hides newer states, so that an older state is never presented as the latest.
 Result<Location> locate_end(const Catalog& catalog, std::vector<Span> spans, const Point& point) {
   const ObjectHeader end = spans.front().end;
@@ -63,19 +82,14 @@ Result<Location> locate_end(const Catalog& catalog, std::vector<Span> spans, con
     return fail(problem.code,
                 problem.what + "; the nearest earlier restorable state is " + state_text(end));
   }
-  Location found;
-  // Release 0.3 did not fence writers, so an older timeline may have outlived a newer one.
-  for (const Span& span : spans) {
-    if (end.epoch != 0 || span.end.id.timeline == end.id.timeline || span.end.time <= end.time)
-      continue;
-    const std::string number = std::to_string(span.end.id.timeline);
-    found.warnings = {"two archivers have forked this archive into separate histories: timeline " +
-                      number + " ends later, with " + state_text(span.end) +
-                      "; select it with --timeline " + number};
+  if (const std::string why = point.timeline == 0 ? why_stale(catalog, end) : ""; !why.empty()) {
+    return fail(Code::kFailedPrecondition,
+                "the archive may lack the cluster's latest state: " + why + "; to use " +
+                    state_text(end) + " anyway, pass --timeline " +
+                    std::to_string(end.id.timeline));
   }
   std::erase_if(spans, [&](const Span& span) { return span.end.id != end.id; });
-  found.spans = std::move(spans);
-  return found;
+  return Location{std::move(spans)};
 }
 
 Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>& spans,
@@ -102,19 +116,25 @@ Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>
   return found;
 }
 
+/// The point at which archiving continued after a gap.
+struct Resumption {
+  Time time;
+  ObjectId first_segment;
+};
+
 /// The part of a span that one epoch covers: the wall times [start, last.time].
 struct Epoch {
   Time start;
   ObjectHeader last;
   ObjectId span_end;
   /// The nearest start of a later epoch that is after the requested time.
-  std::optional<Time> resumed;
+  std::optional<Resumption> resumed;
 };
 
 /// Finds a time among the epochs (see ObjectHeader::epoch), because wall times are ordered only
 /// within an epoch. If exactly one epoch holds the time, it is selected. If several do, the time is
-/// ambiguous. If the time is in a gap between epochs, the last state before the gap is selected
-/// with a warning.
+/// ambiguous. If the time is in a gap between epochs, the last state before the gap is selected,
+/// provided that the cluster wrote nothing during the gap.
 class TimeLocator {
  public:
   TimeLocator(Store& store, const Catalog& catalog, const std::vector<Span>& spans,
@@ -127,14 +147,15 @@ class TimeLocator {
       // A gap also ends where a timeline begins with the last revision before the gap.
       if (span.base_backup.adjoins && preceding_ && !preceding_->resumed &&
           span.base_backup.time > time_ && preceding_->last.revision == span.base_backup.revision)
-        preceding_->resumed = span.base_backup.time;
+        preceding_->resumed = {span.base_backup.time,
+                               {span.base_backup.id.timeline, span.base_backup.id.number}};
       TRUSS_TRY(visit_epochs(span));
     }
     if (holding_.size() > 1) return ambiguous();
-    if (holding_.size() == 1) return select(holding_.front(), {});
+    if (holding_.size() == 1) return select(holding_.front());
     if (unreadable_) return Unexpected(*unreadable_);
     if (!preceding_ || !preceding_->resumed) return not_held(catalog_, spans_, point_);
-    const Time gap_start = preceding_->last.time, gap_end = *preceding_->resumed;
+    const Time gap_start = preceding_->last.time, gap_end = preceding_->resumed->time;
     // If the clock had been set back before the gap, the gap may be its return to the right time.
     // The states before the gap can then be later than the requested time.
     const Time::duration set_back(-preceding_->last.clock_step_ms);
@@ -144,25 +165,25 @@ class TimeLocator {
                       ", because the archiver's clock had been set back by " + age_text(set_back) +
                       "; find the revision with `snapctl history` and use --revision");
     }
-    return select(
-        *preceding_,
-        {"the archive has a gap from " + time_text(gap_start) + " to " + time_text(gap_end) +
-         ", because no archiver was running or its clock jumped; using the last state recorded "
-         "before the gap; to choose another state, use --revision"});
+    // A segment with an `epoch_start` has every revision that was written before the gap ended.
+    TRUSS_ASSIGN(const ObjectHeader first, read_header(store_, preceding_->resumed->first_segment));
+    if (first.epoch_start != Time() && first.revision == preceding_->last.revision)
+      return select(*preceding_);
+    return unobserved_time(gap_start, gap_end, preceding_->last.revision);
   }
 
  private:
   /// Calls visit() for each epoch of the span, newest first. Each header names the first segment of
   /// its epoch, and the segment before that one ends the previous epoch.
   Result<> visit_epochs(const Span& span) {
-    std::optional<Time> resumed;
+    std::optional<Resumption> resumed;
     for (ObjectHeader last = span.end;;) {
       const bool oldest =
           last.epoch <= std::max(span.base_backup.epoch, span.base_backup.id.number);
       const bool has_base_backup = last.epoch == 0 || last.epoch == span.base_backup.epoch;
       const Time start = has_base_backup ? span.base_backup.time : last.epoch_start;
       if (start != Time()) visit({start, last, span.end.id, resumed});
-      if (start > time_) resumed = start;
+      if (start > time_) resumed = {start, {last.id.timeline, last.epoch}};
       if (oldest) return {};
       auto previous = read_header(store_, {last.id.timeline, last.epoch - 1});
       if (!previous && !concerns_one_object(previous.error())) return Unexpected(previous.error());
@@ -199,8 +220,8 @@ class TimeLocator {
                     "history` and use --revision");
   }
 
-  Result<Location> select(const Epoch& epoch, std::vector<std::string> warnings) const {
-    Location found{{}, std::move(warnings)};
+  Result<Location> select(const Epoch& epoch) const {
+    Location found;
     for (const Span& span : spans_) {
       const ObjectHeader& base_backup = span.base_backup;
       const bool same_clock = epoch.last.epoch == 0 || base_backup.epoch == epoch.last.epoch;

@@ -28,4 +28,15 @@ inline bool serves_other_objects(Store& store, const ObjectId& failed, const Obj
   return header || concerns_one_object(header.error());
 }
 
+/// Returns the error for a time between `from` and `to`, a period in which the revisions after
+/// `revision` were written at unknown times.
+inline Unexpected unobserved_time(Time from, Time to, std::int64_t revision) {
+  return fail(Code::kOutOfRange,
+              "the archive has no times for the revisions that were written from " +
+                  time_text(from) + " to " + time_text(to) +
+                  ", because the archiver was down or behind, or its clock jumped; select a state "
+                  "with --rev, such as --rev " +
+                  std::to_string(revision) + " for the last one before that period");
+}
+
 }  // namespace truss::archive

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "read/problems.h"
+
 namespace truss::archive {
 namespace {
 
@@ -30,7 +32,7 @@ class Replay {
         read.error().message += "; the last intact revision before it is " + std::to_string(intact);
       return Unexpected(read.error());
     }
-    if (passed_ && point_.time) reached_.time_warning = time_warning();
+    if (passed_ && point_.time) TRUSS_TRY(check_time_known());
     return reached_;
   }
 
@@ -50,17 +52,12 @@ class Replay {
   }
 
   /// Called when the replay has stopped at a record that is later than the requested time.
-  std::string time_warning() const {
-    if (unobserved_since_ && *unobserved_since_ < *point_.time) {
-      return "the archiver could not observe the cluster from " + time_text(*unobserved_since_) +
-             " to " + time_text(event_.seen) +
-             "; using the last state recorded before that period; to choose a later state, use "
-             "--revision";
-    }
+  Result<> check_time_known() const {
+    if (unobserved_since_ && *unobserved_since_ < *point_.time)
+      return unobserved_time(*unobserved_since_, event_.seen, reached_.revision);
     // Release 0.3 recorded no epochs, so only a time beyond the end reveals a clock jump.
-    if (span_.end.epoch != 0 || event_.seen <= span_.end.time + std::chrono::minutes(10)) return "";
-    return "the archiver's clock jumped to " + time_text(event_.seen) +
-           " after the selected state, so later states can be selected only with --revision";
+    if (span_.end.epoch != 0 || event_.seen <= span_.end.time + std::chrono::minutes(10)) return {};
+    return unobserved_time(reached_.seen, event_.seen, reached_.revision);
   }
 
   /// In an encrypted archive, a new writer can compare only the sizes and counters of the last

@@ -35,13 +35,12 @@ struct Replayed {
   std::int64_t revision = 0;
   Time seen{};  ///< When the archiver saw the revision. For the base backup's revision, the base
                 ///< backup's time.
-  /// Why the cluster may have had a later state at the requested time.
-  std::string time_warning{};
 };
 
 /// Reads the segments of `span` up to `point`. Times are compared only in the epoch of the span's
 /// end. Each segment that is opened is verified to its end.
-/// *Errors:* those of ObjectReader, with the last intact revision; those of `visitor`.
+/// *Errors:* those of ObjectReader, with the last intact revision; kOutOfRange if it is unknown
+/// which revisions were written before the time of `point`; those of `visitor`.
 Result<Replayed> replay(Store& store, const Keys& keys, const Span& span, const Point& point,
                         SegmentVisitor& visitor);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "read/restore_plan.h"
+#include "truss/cluster/recovery_rule.h"
 #include "truss/tool/unfinished.h"
 
 // A restore combines a base backup with segments (files of later changes) in two passes.
@@ -16,10 +17,11 @@ namespace {
 snaptool::RestoreOptions tied_to_state(snaptool::RestoreOptions member, const RestorePlan& plan,
                                        const DbShape& shape) {
   const ObjectHeader& base_backup = plan.span.base_backup;
-  member.initial_cluster_token +=
-      "/" + to_hex(base_backup.timeline_uid) + "/" + std::to_string(base_backup.id.number) + "/" +
-      std::to_string(plan.moment.revision) + "/" + std::to_string(plan.lease_notes) + "/" +
-      std::to_string(shape.compact_at);
+  member.initial_cluster_token = cluster::recovery_token(
+      member.initial_cluster_token,
+      {to_hex(base_backup.timeline_uid), std::to_string(base_backup.id.number),
+       std::to_string(plan.moment.revision), std::to_string(plan.lease_notes),
+       std::to_string(shape.compact_at)});
   member.bump_revision = 0;  // write_db() has already bumped the revision.
   member.mark_compacted = false;
   return member;
@@ -40,7 +42,7 @@ Result<DbShape> shape_of(const RestorePlan& plan, const RestoreOptions& options)
 // Clients may have seen revisions that never reached the archive. A round number stays the same
 // while the archive grows, so members that are restored one after another agree on it.
 std::int64_t revision_beyond(const Catalog& catalog) {
-  constexpr std::int64_t kBillion = 1'000'000'000;
+  constexpr auto kBillion = static_cast<std::int64_t>(cluster::kDefaultRevisionBump);
   std::int64_t highest = 0;
   for (const Span& span : catalog.spans) highest = std::max(highest, span.end.revision);
   return (highest / kBillion + 2) * kBillion;
@@ -64,12 +66,19 @@ Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
   Restored restored;
   const auto make_all = [&](RestorePlan& plan) -> Result<> {
     restored.members.clear();
+    if (!plan.outdated_auth.empty() && !options.allow_outdated_auth) {
+      return fail(Code::kFailedPrecondition,
+                  plan.outdated_auth +
+                      "; to restore the keys with the base backup's settings, which may protect "
+                      "them less, pass --allow-outdated-auth");
+    }
     TRUSS_ASSIGN(const DbShape shape, shape_of(plan, options));
     if (options.dry_run) TRUSS_TRY(count_keys(plan));
     for (const auto& member : options.members) {
       snaptool::Restored& made = restored.members.emplace_back();
       if (options.dry_run) {
         TRUSS_ASSIGN(made.plan, snaptool::plan_restore(files, tied_to_state(member, plan, shape)));
+        made.revision = std::max(shape.compact_at, plan.moment.revision);
       } else {
         TRUSS_ASSIGN(made, restore_member(plan, shape, process, log, member, progress));
         // The record of the last revision may have been compacted away.

@@ -24,18 +24,19 @@ class PlanBuilder final : public SegmentVisitor {
           base_backup.revision <= hash.revision && hash.revision <= reached.revision;
       if (in_reach && hash.compact_revision >= base_backup.compact_revision) plan_.hash = hash;
     }
-    if (!reached.time_warning.empty()) plan_.archive.warn(reached.time_warning);
-    if (access_changed_)
-      plan_.archive.warn("users or roles changed after the base backup of " +
-                         time_text(base_backup.time) + "; those changes are not restored");
+    if (point.time ? segment_.time <= *point.time : point.revision == 0) compare_access();
+    plan_.outdated_auth = why_auth_is_outdated();
     return {};
   }
 
   void on_segment(const ObjectHeader& header) override {
-    access_changed_ = header.access != plan_.span.base_backup.access;
+    compare_access();
+    segment_ = {header.access != plan_.span.base_backup.access, header.revision_before,
+                header.time};
   }
 
   Result<> on_event(const Event& event) override {
+    compare_access();
     if (event.revision.main <= compact_at_)
       plan_.last_change[map_key(event.kv.key)] = event.revision;
     if (event.kv.lease != 0) plan_.leases.note_named(event.kv.lease);
@@ -60,11 +61,36 @@ class PlanBuilder final : public SegmentVisitor {
   }
 
  private:
+  struct Segment {
+    bool access_differs = false;
+    std::int64_t revision_before = 0;
+    Time time{};
+  };
+
+  /// Called if the state includes a revision of the open segment, or all of that segment. The
+  /// settings changed at an unknown point within the first segment that differs.
+  void compare_access() {
+    if (segment_.access_differs && !access_until_)
+      access_until_ = std::max(segment_.revision_before, plan_.span.base_backup.revision);
+  }
+
+  std::string why_auth_is_outdated() const {
+    const std::int64_t since = plan_.span.base_backup.access_since;
+    if (!access_until_ && plan_.moment.revision >= since) return "";
+    return "the archive lacks the authentication settings of revision " +
+           std::to_string(plan_.moment.revision) +
+           ", because users, roles, passwords or `auth enable` changed between that state and its "
+           "base backup; the nearest state with known settings is --rev " +
+           std::to_string(plan_.moment.revision < since ? since : std::max(*access_until_, since));
+  }
+
   RestorePlan& plan_;
   const std::int64_t compact_at_;
   std::string members_;
   std::vector<ClusterHash> hashes_;
-  bool access_changed_ = false;
+  Segment segment_;  ///< The segment that is being read.
+  /// The last revision before the authentication settings changed, if they have.
+  std::optional<std::int64_t> access_until_;
 };
 
 /// Warns if the restored timeline (one history of the cluster) automatically succeeded others,
@@ -114,17 +140,6 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
   warn_of_unconfirmed(archive, location.spans.front().base_backup.id.timeline);
   if (point.time || point.revision != 0) return;
   if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
-  const ObjectHeader& end = location.spans.front().end;
-  const std::uint64_t newest = archive.catalog.timelines.back().number;
-  if (newest != end.id.timeline) {
-    archive.warn(timeline_directory(newest) +
-                 " has no base backup, so the latest restorable state is from " +
-                 time_text(end.time));
-  } else if (end.writer_state == WriterState::kClosed) {
-    archive.warn("the newest restorable state is from " + time_text(end.time) +
-                 ", because the archiver could not record later changes and has not yet taken a "
-                 "new base backup");
-  }
 }
 
 Result<> with_restore_plan(const Archive& archive, const Span& span, const Point& point,

@@ -23,6 +23,8 @@ struct RestorePlan {
   std::optional<ClusterHash> hash{};
   std::uint64_t changed_bytes = 0;
   std::int64_t key_growth = 0;  ///< Keys that the segments create, minus keys that they delete.
+  /// Why the base backup may not have the authentication settings of the state, or "" if it has.
+  std::string outdated_auth{};
 };
 
 /// A value for `compact_at` that drops all history.
@@ -38,8 +40,7 @@ Result<> with_restore_plan(const Archive& archive, const Span& span, const Point
                            std::int64_t compact_at,
                            const std::function<Result<>(RestorePlan&)>& use);
 
-/// Reports the location's warnings, problems elsewhere in the archive, and reasons why the latest
-/// state may be stale.
+/// Reports the location's warnings, and findings in the archive that do not affect the state.
 void warn_of_catalog(const Archive& archive, const Location& location, const Point& point);
 
 struct DbShape {

@@ -108,15 +108,27 @@ Result<> Appender::withdraw(std::int64_t revision) {
   return {};
 }
 
+Result<> Appender::raise_alert(const std::string& reason, bool cluster_replaced) {
+  last_segment_->header.cluster_replaced = cluster_replaced;
+  // The marker releases the archive, in case another archiver can still reach the right cluster.
+  TRUSS_TRY(append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason));
+  context_.monitor.on_segment(last_segment_->header, std::nullopt);
+  return {};
+}
+
 Result<> Appender::confirm_writer() {
   if (!is_writer_) return {};
   const auto unchanged = check_last_segment();
   if (!unchanged && unchanged.error().code != Code::kAlreadyExists) return unchanged;
+  if (!unchanged) {
+    set_writer(false);
+    return {};
+  }
   const auto next = context_.store.read(
       ObjectId{last_segment_->header.id.timeline, last_segment_->header.id.number + 1}.name(), 0,
       1);
   if (!next && next.error().code != Code::kNotFound) return Unexpected(next.error());
-  set_writer(unchanged && !next);
+  set_writer(!next);
   return {};
 }
 
@@ -124,7 +136,9 @@ Result<> Appender::check_last_segment() {
   if (!last_segment_ || last_segment_->digest.empty()) return {};
   const auto found = read_header(context_.store, last_segment_->header.id);
   if (found && same_segment(*found, last_segment_->header)) return {};
-  if (!found && found.error().code != Code::kCorruption) return Unexpected(found.error());
+  if (!found && found.error().code != Code::kCorruption &&
+      found.error().sys_errno != kNoBucketErrno)
+    return Unexpected(found.error());
   const std::string what =
       found ? last_segment_->header.id.name() + " was replaced" : found.error().message;
   context_.monitor.count(&Monitor::Counters::destination_changes);

@@ -49,6 +49,8 @@ class Appender {
                          const std::function<void()>& on_retry = {});
   /// Records that the revisions after `revision` in last_segment()'s timeline must not be restored.
   Result<> withdraw(std::int64_t revision);
+  /// Records why the archive no longer follows the cluster. See ObjectHeader::cluster_replaced.
+  Result<> raise_alert(const std::string& reason, bool cluster_replaced);
   /// Gives up the writer role if the archive no longer ends with last_segment(). *Errors:* the
   /// store's.
   Result<> confirm_writer();

@@ -10,11 +10,16 @@ namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
   const std::optional<ResumePoint> before = appender_.last_segment();
-  TRUSS_ASSIGN(catalog, context_.read_catalog());
+  has_existed_ |= before.has_value();
+  auto listed = context_.read_catalog();
+  if (has_existed_ && !listed && listed.error().sys_errno == kNoBucketErrno)
+    return vanished_archive(context_.store);
+  TRUSS_ASSIGN(catalog, std::move(listed));
   // A directory that holds only unfinished files is left from a timeline that never began.
   while (!catalog.timelines.empty() && catalog.timelines.back().segments.empty() &&
          catalog.timelines.back().base_backups.empty())
     catalog.timelines.pop_back();
+  if (has_existed_ && catalog.timelines.empty()) return vanished_archive(context_.store);
   for (const Problem& problem : catalog.problems) {
     if (!problem.in_cold_storage()) context_.warn(problem.what);
   }
@@ -22,9 +27,6 @@ Result<> ArchiveEnd::read() {
   appender_.reset(std::nullopt);
   const auto& last = catalog.last_segment;
   if (before && (!last || last->id < before->header.id)) standby_.forget();
-  if (before && !last && catalog.timelines.empty())
-    new_timeline_reason =
-        "the destination was emptied: " + before->header.id.name() + " is missing";
   TRUSS_TRY(check_encryption(last                    ? *last
                              : catalog.spans.empty() ? ObjectHeader{}
                                                      : catalog.spans.back().base_backup));

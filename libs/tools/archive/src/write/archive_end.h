@@ -16,7 +16,8 @@ class ArchiveEnd {
 
   /// Reads the archive, and sets `catalog`, `new_timeline_reason` and the last segment in
   /// Appender::last_segment().
-  /// *Errors:* the store's; kFailedPrecondition if the archive is encrypted and there is no key.
+  /// *Errors:* the store's; kFailedPrecondition if the archive is encrypted and there is no key;
+  /// that of vanished_archive() if this archiver has seen a segment and the archive is now empty.
   Result<> read();
   std::uint64_t next_timeline() const;
   /// Returns the UID of the last timeline, or "" if the archive is empty.
@@ -33,6 +34,7 @@ class ArchiveEnd {
   Context& context_;
   Appender& appender_;
   Standby& standby_;
+  bool has_existed_ = false;
 };
 
 }  // namespace truss::archive

@@ -98,6 +98,7 @@ class Archiver {
       const auto ended = round();
       if (ended) continue;
       const Error& error = ended.error();
+      if (error.sys_errno == kVanishedErrno) return ended;
       if (error.code == Code::kAlreadyExists) {
         context_.log("another archiver may have taken over (" + error.message +
                      "); reading the archive again");
@@ -153,13 +154,14 @@ class Archiver {
     const bool all_responded = std::ranges::all_of(errors, is_permanent);
     for (Connection& other : not_continuing) {
       if (options_.stop()) break;
-      if (other.diverged) TRUSS_TRY(raise_alert(other.obstacle));
+      if (other.diverged) TRUSS_TRY(raise_alert(other.obstacle, true));
       if (other.diverged && !all_responded && !waited_for_other_endpoints()) {
         errors.push_back({Code::kUnavailable, other.address + ": " + other.obstacle});
         continue;
       }
       const auto used = use(other, errors);
-      if (used || committed_ || used.error().code == Code::kAlreadyExists)
+      if (used || committed_ || used.error().code == Code::kAlreadyExists ||
+          used.error().sys_errno == kVanishedErrno)
         return finish_round(other.address, used);
       errors.push_back(used.error());
     }
@@ -202,17 +204,13 @@ class Archiver {
   }
 
   /// Records in the archive that it no longer follows the cluster, for status, restore and drill.
-  Result<> raise_alert(const std::string& reason) {
+  Result<> raise_alert(const std::string& reason, bool cluster_replaced = false) {
     if (!appender_.is_writer() || !end_.new_timeline_reason.empty() ||
         !appender_.last_segment()->header.alert.empty() ||
         appender_.last_segment()->header.writer_state == WriterState::kClosed)
       return {};
     context_.warn(reason);
-    // The marker releases the archive, in case another archiver can still reach the right cluster.
-    TRUSS_TRY(appender_.append_marker(appender_.last_segment()->header.id.number + 1,
-                                      WriterState::kReleased, reason));
-    context_.monitor.on_segment(appender_.last_segment()->header, std::nullopt);
-    return {};
+    return appender_.raise_alert(reason, cluster_replaced);
   }
 
   /// Calls take_role(), and records whether the endpoint is rejected.
@@ -277,6 +275,8 @@ class Archiver {
     Source& source = *connection.source;
     const MonoTime asked = context_.now();
     TRUSS_ASSIGN(connection.position, source.position());
+    // A change after this read differs from the base backup's header, whichever the snapshot has.
+    TRUSS_ASSIGN(Source::Access access, source.access());
     TRUSS_ASSIGN(auto snapshot, SnapshotDownload::run(context_, source));
     TRUSS_TRY(snapshot->check_key_space(source));
     TRUSS_TRY(succession_.admit(connection, *snapshot));
@@ -290,12 +290,10 @@ class Archiver {
     context_.monitor.count(&Monitor::Counters::timelines);
     Follower follower(context_, state_, source, *connection.stream);
     if (snapshot_usable) {
-      auto begun = follower.begin_with(std::move(snapshot), asked, connection.obstacle, surplus);
-      if (!begun) {
-        // The last segment is closed, so the archive is read again.
-        appender_.reset(appender_.last_segment());
-        return begun;
-      }
+      const std::vector<Span>& spans = end_.catalog.spans;
+      follower.begin_with({std::move(snapshot), asked, std::move(access),
+                           spans.empty() ? "" : spans.back().end.access, connection.obstacle,
+                           surplus});
     }
     snapshot.reset();
     return follow(connection, follower);

@@ -23,9 +23,10 @@ constexpr int kLongestRestPeriods = 12;
 }  // namespace
 
 void BaseBackupFetch::use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason,
-                                   bool surplus) {
+                                   bool surplus, std::int64_t access_since) {
   prepare_header(writer_.header(), writer_.header().id.number, std::move(reason));
   header_.surplus = surplus;
+  header_.access_since = access_since;
   header_.adjoins = writer_.header().adjoins;
   accept(std::move(snapshot));
 }
@@ -68,6 +69,7 @@ void BaseBackupFetch::before_stop(Duration timeout) {
 
 /// Processes responses. Returns true if a base backup or a hash now waits for the next segment.
 Result<bool> BaseBackupFetch::step() {
+  if (state_.base_backups.archive_has_vanished()) return vanished_archive(context_.store);
   if (const auto continued = download_ ? continue_download() : Result<>(); !continued) {
     download_.reset();
     state_.base_backups.failed(continued.error());

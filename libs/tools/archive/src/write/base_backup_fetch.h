@@ -45,7 +45,8 @@ class BaseBackupFetch {
       : context_(context), state_(state), source_(source), feed_(feed), writer_(writer) {}
 
   /// Uses a snapshot that was already downloaded as the first base backup of a new timeline.
-  void use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus);
+  void use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus,
+                    std::int64_t access_since);
   /// Call this when the writer has nothing left to store. Uploads a base backup or requests what is
   /// due.
   void on_stored();
@@ -58,7 +59,8 @@ class BaseBackupFetch {
   void on_unobserved() { unobserved_ = true; }
   /// Processes responses. Returns: true if a base backup or a hash now waits for the next segment.
   /// *Errors:* those that show that this endpoint cannot provide base backups; kDataLoss if an
-  /// audit has failed, after the revisions in doubt have been withdrawn.
+  /// audit has failed, after the revisions in doubt have been withdrawn; that of
+  /// vanished_archive().
   Result<bool> step();
   /// Returns the download in progress, or null.
   SnapshotDownload* download() { return download_.get(); }

@@ -15,6 +15,8 @@ constexpr Duration kLongestUnchecked = std::chrono::seconds(30);
 /// Only every third call of reason_for_base_backup() reads the store to look for an operator's
 /// request.
 constexpr std::uint64_t kTicksPerRequestCheck = 3;
+/// Changes of authentication cause at most one base backup in this many --every periods.
+constexpr int kPeriodsPerAccessBackup = 12;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
 /// Beyond this many bytes of changes, a new base backup saves enough restore time to justify its
@@ -30,6 +32,15 @@ std::string why_not_restorable(const Catalog& catalog, const ObjectId& end) {
     if (span.end.id.timeline == end.timeline && span.end.id >= end) return "";
   }
   return catalog.problems.empty() ? "no base leads to " + end.name() : catalog.problems.back().what;
+}
+
+bool has_vanished(const Catalog& catalog, const ObjectId& newest) {
+  return std::ranges::none_of(catalog.timelines, [&](const Timeline& timeline) {
+    return !timeline.base_backups.empty() ||
+           (!timeline.segments.empty() &&
+            ObjectId{timeline.number, timeline.segments.front().first} <=
+                ObjectId{newest.timeline, newest.number});
+  });
 }
 
 void BaseBackupUploader::cancel() {
@@ -57,9 +68,12 @@ void BaseBackupUploader::set_newest(std::optional<ObjectHeader> base_backup) {
 }
 
 std::string BaseBackupUploader::reason_for_base_backup(const ObjectHeader& end) {
-  if (busy_ || context_.now() < not_before_) return "";
+  if (busy_ || vanished_ || context_.now() < not_before_) return "";
   if (!newest_) return missing_reason_;
-  if (newest_->access != end.access) return "users or roles changed";
+  if (newest_->access != end.access && context_.now() >= next_for_access_) {
+    next_for_access_ = context_.now() + kPeriodsPerAccessBackup * context_.options.every;
+    return "users or roles changed";
+  }
   // The wall clock also counts the time in which no archiver ran.
   const auto age = std::max(context_.steady_now() - newest_->steady_time,
                             time_now(context_.host.clock) - newest_->time);
@@ -95,10 +109,15 @@ void BaseBackupUploader::check_if_due(const ObjectId& end) {
 /// A lifecycle rule or an operator may have deleted an object, or moved the base backup to cold
 /// storage.
 /// Returns: why the newest base backup no longer leads to `end`, or "" if it does.
-Result<std::string> BaseBackupUploader::find_loss(const ObjectId& end) const {
+Result<std::string> BaseBackupUploader::find_loss(const ObjectId& end) {
   const ObjectId& base_backup = newest_->id;
   if (const auto header = read_header(context_.store, base_backup); !header) {
     const Code code = header.error().code;
+    if (code == Code::kCorruption) {
+      // A segment that is stored just as the archive vanishes hides the loss from the Appender.
+      TRUSS_ASSIGN(const Catalog catalog, context_.read_catalog());
+      vanished_ = has_vanished(catalog, base_backup);
+    }
     if (code == Code::kCorruption || code == Code::kUnavailable || header.error().sys_errno == EIO)
       return header.error().message;
     return Unexpected(header.error());

@@ -68,6 +68,17 @@ class Context {
   std::map<std::string, MonoTime> logged_;
 };
 
+/// The `sys_errno` that identifies the error of vanished_archive(), which ends the archiver.
+inline constexpr int kVanishedErrno = EIDRM;
+
+inline Unexpected vanished_archive(const Store& store) {
+  return fail(Code::kDataLoss,
+              "the archive " + store.address() +
+                  " has vanished; put the right volume or bucket in place and restart the "
+                  "archiver, which begins a new archive if the destination is still empty",
+              kVanishedErrno);
+}
+
 /// Returns whether an error is caused by settings or permissions, so that retrying will not help.
 inline bool needs_operator(const Error& error) {
   const Code code = error.code;

@@ -10,11 +10,17 @@
 // - A *tick*, slightly more often than --every, probes, records the leases, verifies that the
 //   cluster still has the same history, and stores the segment.
 //
-// If the connection fails, run() sets `flushing_` and stores the revisions that have arrived.
+// Watches do not report changes of authentication. A revision is therefore stored only after it is
+// *confirmed*, which means that the authentication settings were read after it had arrived. If the
+// connection fails, run() stores the confirmed revisions.
 namespace truss::archive {
 namespace {
 
-constexpr std::uint64_t kTicksPerSettingsPoll = 12;
+constexpr std::uint64_t kTicksPerMembersPoll = 12;
+/// A confirmation adds entries to the raft log. Between segments, the next one therefore waits for
+/// kShortestConfirmationRest, and for this multiple of the last one's duration.
+constexpr int kRestPerConfirmation = 10;
+constexpr Duration kShortestConfirmationRest = std::chrono::milliseconds(200);
 constexpr Duration kBatchTime = std::chrono::milliseconds(50);
 constexpr std::size_t kBatchChanges = 1024;
 constexpr std::size_t kBatchBytes = 1 << 20;
@@ -42,10 +48,9 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       feed_(*stream.feed),
       writer_(stream.writer),
       probe_interval_(std::min<Duration>(tick_interval(context.options), std::chrono::seconds(1))),
-      leases_(context.host.clock, source, writer_),
+      leases_(source, writer_),
       fetch_(context, state, source, feed_, writer_),
-      last_request_(context.now()),
-      last_probe_(last_request_) {
+      last_probe_(context.now()) {
   ObjectHeader& header = writer_.header();
   header.writer = context.options.name;
   header.site = context.site();
@@ -53,6 +58,7 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       static_cast<std::uint64_t>(context.options.every / std::chrono::milliseconds(1));
   header.writer_state = WriterState::kActive;
   header.alert.clear();
+  header.cluster_replaced = false;
   update_retention();
   if (context.options.new_timeline == header.id.timeline) {
     header.unconfirmed = false;
@@ -75,29 +81,28 @@ void Follower::update_retention() {
                   retention_text(*recorded) + " to " + retention_text(retention));
 }
 
-Result<> Follower::begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete,
-                              std::string reason, bool surplus) {
-  barriers_.push_back({snapshot->revision(), complete, snapshot->taken});
-  TRUSS_TRY(poll_settings());
-  fetch_.use_snapshot(std::move(snapshot), std::move(reason), surplus);
-  return {};
+void Follower::begin_with(FirstBase base) {
+  const Snapshot& snapshot = *base.snapshot;
+  barriers_.push_back({snapshot.revision(), base.complete, snapshot.taken});
+  record_access(base.access);
+  // Rewinding a snapshot undoes its last revisions, but not its changes of authentication.
+  const bool outdated =
+      snapshot.base_backup_revision() < snapshot.revision() &&
+      !base.previous_access.starts_with(writer_.header().access.substr(0, kShortDigestBytes));
+  const std::int64_t access_since = outdated ? snapshot.revision() : 0;
+  fetch_.use_snapshot(std::move(base.snapshot), std::move(base.reason), base.surplus, access_since);
 }
 
 Result<> Follower::run() {
-  TRUSS_TRY(poll_settings());
+  TRUSS_TRY(confirm_access());
+  TRUSS_TRY(poll_members());
   auto followed = follow();
   if (followed || store_failed_ || followed.error().code == Code::kDataLoss ||
-      !stream_.key_space_checked || followed.error().code == Code::kAlreadyExists)
+      !stream_.key_space_checked || followed.error().code == Code::kAlreadyExists || !confirmed_)
     return followed;
-  // If the cluster has just died, these revisions matter most. They cannot be read back, so only
-  // those that arrived before the failure are stored.
-  if (!flushing_) {
-    flushing_ = true;
-    if (followed.error().code != Code::kOutOfRange)
-      (void)take_changes(context_.now() + kTimeoutAtStop, last_request_ + kPromptResponse);
-  }
-  if (!store_failed_ && writer_.header().revision > writer_.last().revision)
-    TRUSS_TRY(store_segment());
+  // If the cluster has just died, these revisions matter most.
+  writer_ = *std::move(confirmed_);
+  TRUSS_TRY(store_segment());
   return followed;
 }
 
@@ -120,6 +125,9 @@ Result<> Follower::follow() {
       feed_.wait(timeout);
     }
     TRUSS_TRY(take_changes(context_.now() + probe_interval_ / 4));
+    const ObjectHeader& confirmed = confirmed_ ? confirmed_->header() : writer_.last();
+    if (writer_.header().revision > confirmed.revision && context_.now() >= next_confirmation_)
+      TRUSS_TRY(confirm_access());
   }
   fetch_.before_stop(kTimeoutAtStop);
   return tick(true);
@@ -137,12 +145,12 @@ Result<> Follower::tick(bool last) {
     TRUSS_TRY(verify_and_store());
   if (last) return {};
   fetch_.on_stored();
-  return ++ticks_ % kTicksPerSettingsPoll == 0 ? poll_settings() : Result<>();
+  return ++ticks_ % kTicksPerMembersPoll == 0 ? poll_members() : Result<>();
 }
 
 /// Sets a barrier, and waits up to `timeout` for the watch to reach it.
 Result<> Follower::probe(bool with_raft_state, Duration timeout) {
-  const MonoTime asked = last_request_ = context_.now();
+  const MonoTime asked = context_.now();
   TRUSS_ASSIGN(const Position now, with_raft_state ? source_.position() : source_.revision());
   TRUSS_TRY(check_observed());
   last_probe_ = asked;
@@ -185,32 +193,25 @@ void Follower::pass_barriers() {
   }
 }
 
-/// Adds the revisions that arrived up to `cutoff` to the segment, in batches, until `until`.
-Result<> Follower::take_changes(MonoTime until, MonoTime cutoff) {
+/// Adds the revisions that have arrived to the segment, in batches, until `until`.
+Result<> Follower::take_changes(MonoTime until) {
   for (bool more = true; more; more = more && context_.now() < until) {
     std::vector<Change> batch;
     Result<std::optional<Change>> next;
     for (std::size_t bytes = 0; batch.size() < kBatchChanges && bytes < kBatchBytes;) {
       next = feed_.next();
-      more = next && *next && (*next)->arrived <= cutoff;
+      more = next && *next;
       if (!more) break;
       bytes += (*next)->records.size();
       batch.push_back(std::move(**next));
     }
-    if (!flushing_) leases_.prefetch(batch);
+    TRUSS_TRY(leases_.prefetch(batch));
     // The clock is checked after the batch has arrived, so that no revision after a clock jump gets
     // a time from before the jump.
-    auto added = flushing_ ? Result<>() : check_clock();
-    for (auto change = batch.begin(); added && change != batch.end(); ++change)
-      added = add_change(*change);
-    if (!added) {
-      flushing_ = true;  // The rest of the batch is dropped, so the watch cannot be continued.
-      return added;
-    }
+    TRUSS_TRY(check_clock());
+    for (const Change& change : batch) TRUSS_TRY(add_change(change));
     if (!next) return Unexpected(next.error());
-    if (flushing_ && writer_.full()) TRUSS_TRY(store_segment());
-    if (!flushing_ && (writer_.full() || stream_.continuity.overdue()))
-      TRUSS_TRY(verify_and_store());
+    if (writer_.full() || stream_.continuity.overdue()) TRUSS_TRY(verify_and_store());
   }
   return {};
 }
@@ -271,36 +272,48 @@ void Follower::begin_epoch() {
 }
 
 Result<> Follower::poll_leases(Duration budget) {
-  last_request_ = context_.now();
   TRUSS_ASSIGN(const auto ids, source_.lease_ids());
   TRUSS_TRY(feed_.check_unbroken());
   leases_.on_listed(ids, writer_.header().time, context_.now() + budget);
   return {};
 }
 
-/// Records the member list, and updates ObjectHeader::access if users or roles have changed.
-Result<> Follower::poll_settings() {
-  last_request_ = context_.now();
-  TRUSS_ASSIGN(const Source::Access access, source_.access());
+Result<> Follower::poll_members() {
   TRUSS_ASSIGN(const std::string members, source_.members());
   TRUSS_TRY(feed_.check_unbroken());
   writer_.note(Tag::kMembers, members);
-  const std::string digest = short_digest({}, access.content);
-  const std::string before = std::exchange(state_.access, digest);
-  std::string& stored = writer_.header().access;
-  // An encrypted archive stores only a digest of sizes, and random bytes that mark each change.
-  if (context_.options.key.public_key.empty()) {
-    stored = digest;
-  } else if (const std::string metadata = short_digest({}, access.metadata);
-             !stored.starts_with(metadata) || (!before.empty() && before != digest)) {
-    stored =
-        metadata + random_bytes(kShortDigestBytes);  // A digest would let readers guess user names.
-  }
   return {};
 }
 
+/// Reads the authentication settings, which confirms the revisions that have been added so far.
+Result<> Follower::confirm_access() {
+  const MonoTime asked = context_.now();
+  TRUSS_ASSIGN(const Source::Access access, source_.access());
+  TRUSS_TRY(feed_.check_unbroken());
+  const MonoTime now = context_.now();
+  next_confirmation_ =
+      now + std::max(kShortestConfirmationRest, kRestPerConfirmation * (now - asked));
+  record_access(access);
+  const ObjectHeader &open = writer_.header(), &last = writer_.last();
+  if (open.revision > last.revision || (last.id.number > 0 && open.access != last.access))
+    confirmed_ = writer_;
+  return {};
+}
+
+/// Updates ObjectHeader::access, which is a digest followed by random bytes that mark each change.
+/// In an encrypted archive the digest covers only sizes, so that readers cannot guess user names.
+void Follower::record_access(const Source::Access& access) {
+  const std::string content = short_digest({}, access.content);
+  const std::string before = std::exchange(state_.access, content);
+  const std::string digest =
+      context_.options.key.public_key.empty() ? content : short_digest({}, access.metadata);
+  std::string& stored = writer_.header().access;
+  if (!stored.starts_with(digest) || (!before.empty() && before != content))
+    stored = digest + random_bytes(kShortDigestBytes);
+}
+
 Result<> Follower::verify_and_store() {
-  last_request_ = context_.now();
+  TRUSS_TRY(confirm_access());
   // A proxy with --namespace hides keys, which check_key_space() detects. An empty cluster cannot
   // be checked, so its first change triggers the check, even if only a barrier reveals it.
   if (!stream_.key_space_checked &&
@@ -319,6 +332,7 @@ Result<> Follower::store_segment() {
   header.steady_time = context_.steady_now();
   header.unfenced = state_.appender.unfenced();
   store_failed_ = true;
+  confirmed_.reset();
   TRUSS_ASSIGN(const std::string bytes, writer_.close());
   TRUSS_TRY(state_.appender.append({writer_.last(), writer_.header().previous,
                                     writer_.revision_digests(), writer_.state_checkpoint()},

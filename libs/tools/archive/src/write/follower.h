@@ -25,14 +25,20 @@ class Follower {
  public:
   Follower(Context& context, ArchiverState& state, Source& source, Stream& stream);
 
-  /// Prepares a new timeline whose first base backup is `snapshot`.
-  /// \param complete  the snapshot has every write that was acknowledged before this time
-  /// \param surplus  the base backup does not count for --keep-bases
-  Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason,
-                      bool surplus);
-  /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before it
-  /// returns, unless they may belong to another history.
-  /// *Errors:* those of Feed, Source and Appender.
+  /// The first base backup of a timeline.
+  struct FirstBase {
+    std::unique_ptr<Snapshot> snapshot;
+    MonoTime complete;  ///< The snapshot has every write that was acknowledged before this time.
+    Source::Access access;        ///< The authentication settings just before the snapshot.
+    std::string previous_access;  ///< ObjectHeader::access at the end of the previous timeline.
+    std::string reason;
+    bool surplus = false;  ///< The base backup does not count for --keep-bases.
+  };
+  /// Prepares a new timeline.
+  void begin_with(FirstBase base);
+  /// Runs until the archiver is stopped or an error occurs. Stores the confirmed revisions before
+  /// it returns, unless they may belong to another history. *Errors:* those of Feed, Source and
+  /// Appender.
   Result<> run();
 
  private:
@@ -50,13 +56,14 @@ class Follower {
   Result<> probe(bool with_raft_state, Duration timeout);
   Result<> check_observed();
   void pass_barriers();
-  /// \param cutoff  revisions that arrived later are dropped, and so is the rest of the watch
-  Result<> take_changes(MonoTime until, MonoTime cutoff = MonoTime::max());
+  Result<> take_changes(MonoTime until);
   Result<> add_change(const Change& change);
   Result<> check_clock();
   void begin_epoch();
   Result<> poll_leases(Duration budget);
-  Result<> poll_settings();
+  Result<> poll_members();
+  Result<> confirm_access();
+  void record_access(const Source::Access& access);
   Result<> verify_and_store();
   Result<> store_segment();
 
@@ -72,14 +79,15 @@ class Follower {
   std::deque<Barrier> barriers_;  ///< The barriers that the watch has not reached yet.
   /// `asked` of the last barrier that the watch has reached.
   std::optional<MonoTime> complete_at_;
-  MonoTime last_request_;
   MonoTime last_probe_;  ///< When the last successful probe was sent.
   MonoTime last_stored_;
   Time last_stamp_;
   std::uint64_t ticks_ = 0;
   /// The last segment could not be stored, so run() must not try again.
   bool store_failed_ = false;
-  bool flushing_ = false;  ///< The connection has failed, so no more requests are sent.
+  /// The open segment as it was at the last confirm_access(), if it was worth storing then.
+  std::optional<SegmentWriter> confirmed_;
+  MonoTime next_confirmation_;
 };
 
 }  // namespace truss::archive

@@ -20,6 +20,8 @@ using client::ErrorKind;
 constexpr ByteView kProbeKey("\0", 1);
 
 constexpr std::size_t kLeaseRequestsInFlight = 128;
+/// A member logs each rejected login, so one is sent at most this often.
+constexpr Duration kLoginProbeInterval = std::chrono::minutes(1);
 
 template <class Response>
 Result<Response> parse_response(ByteView bytes) {
@@ -50,7 +52,8 @@ Result<> describe_grants(client::Client& member, std::string_view path, const Re
   return {};
 }
 
-Result<> describe_users(client::Client& member, std::string& out) {
+/// Returns whether the user root exists.
+Result<bool> describe_users(client::Client& member, std::string& out) {
   constexpr std::string_view kListPath = "/etcdserverpb.Auth/UserList";
   out += kListPath;
   TRUSS_ASSIGN(const auto list, call_for<pb::AuthUserListResponse>(member, kListPath));
@@ -60,7 +63,7 @@ Result<> describe_users(client::Client& member, std::string& out) {
     TRUSS_TRY(describe_grants<pb::AuthUserGetResponse>(member, "/etcdserverpb.Auth/UserGet",
                                                        request, out));
   }
-  return {};
+  return std::ranges::count(list.users(), "root") > 0;
 }
 
 Result<> describe_roles(client::Client& member, std::string& out) {
@@ -216,7 +219,6 @@ Result<std::string> Source::members() {
 }
 
 Result<> Source::check_serves_polls() {
-  TRUSS_TRY(access());
   TRUSS_TRY(members());
   TRUSS_TRY(lease_ids());
   return {};
@@ -239,18 +241,33 @@ Result<Source::Access> Source::access() {
         (status.enabled() ? "1 " : "0 ") + std::to_string(status.authrevision());
     return Access{counters, counters};
   }
-  // On older releases, a read without a token shows whether authentication is enabled.
+  std::string grants;
+  TRUSS_ASSIGN(const bool has_root, describe_users(*member_, grants));
+  TRUSS_TRY(describe_roles(*member_, grants));
+  TRUSS_ASSIGN(const bool enabled, auth_is_enabled(has_root));
+  const std::string out = (enabled ? "on" : "off") + grants;
+  return Access{out, (enabled ? "on, " : "off, ") + std::to_string(out.size())};
+}
+
+/// Finds out without AuthStatus whether authentication is enabled, which requires the user root.
+Result<bool> Source::auth_is_enabled(bool has_root) {
+  if (!has_root) return false;
   pb::RangeRequest probe;
   probe.set_key(std::string(kProbeKey));
   const auto anonymous = member_->call("/etcdserverpb.KV/Range", probe.SerializeAsString(),
                                        client::Client::Token::kLeftOut);
-  const bool rejected = !anonymous && (anonymous.error().code == Code::kPermissionDenied ||
-                                       client::kind_of(anonymous.error()) == ErrorKind::kNoUser);
-  if (!anonymous && !rejected) return Unexpected(anonymous.error());
-  std::string out = rejected ? "on" : "off";
-  TRUSS_TRY(describe_users(*member_, out));
-  TRUSS_TRY(describe_roles(*member_, out));
-  return Access{out, (rejected ? "on, " : "off, ") + std::to_string(out.size())};
+  if (!anonymous && (anonymous.error().code == Code::kPermissionDenied ||
+                     client::kind_of(anonymous.error()) == ErrorKind::kNoUser))
+    return true;
+  if (!anonymous) return Unexpected(anonymous.error());
+  // A client certificate authenticates that read too. The error of an empty login then decides.
+  if (clock_.now() < enabled_until_) return true;
+  const auto login =
+      member_->call("/etcdserverpb.Auth/Authenticate", {}, client::Client::Token::kLeftOut);
+  if (client::failed_with(login, ErrorKind::kAuthNotEnabled)) return false;
+  if (!login && login.error().code != Code::kInvalidArgument) return Unexpected(login.error());
+  enabled_until_ = clock_.now() + kLoginProbeInterval;
+  return true;
 }
 
 }  // namespace truss::archive

@@ -74,18 +74,20 @@ class Source {
     std::string metadata;  ///< Usually changes too, but reveals no names.
   };
   Result<Access> access();
-  /// Checks that the endpoint serves access(), members() and lease_ids().
+  /// Checks that the endpoint serves members() and lease_ids().
   Result<> check_serves_polls();
 
  private:
   using Release = std::array<int, 3>;
   Result<> open_sentinel();
+  Result<bool> auth_is_enabled(bool has_root);
 
   const Clock& clock_;
   const std::unique_ptr<client::Client> member_;
   const Duration timeout_;
   Release release_{};
   std::optional<Sentinel> sentinel_;
+  MonoTime enabled_until_;  ///< Until then, a rejected login shows that authentication is enabled.
 };
 
 /// Checks that a cluster has not gone back since the segment `end`. A restore with the same names

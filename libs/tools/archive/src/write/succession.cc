@@ -25,6 +25,7 @@ Unexpected Succession::not_this_cluster(const Connection& connection,
 Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
   if (appender_.is_writer()) {
     TRUSS_ASSIGN(end_.catalog, context_.read_catalog());
+    if (end_.catalog.timelines.empty()) return vanished_archive(context_.store);
   }
   if (end_.catalog.timelines.empty() || context_.options.new_timeline == end_.next_timeline())
     return {};

@@ -39,9 +39,9 @@ struct ArchiverOptions {
 /// another archiver writes to the store, this one stands by.
 /// *Errors:* at startup, errors that retrying cannot fix, such as a rejected login, a missing
 /// bucket or a read-only directory; kFailedPrecondition if the archive belongs to another cluster,
-/// or is encrypted and `key` is empty. Later errors are logged and retried. At the stop, the error
-/// that prevented storing the last segment. *Thread:* the caller's, plus one that uploads base
-/// backups.
+/// or is encrypted and `key` is empty. kDataLoss if the archive vanishes. Other later errors are
+/// logged and retried. At the stop, the error that prevented storing the last segment. *Thread:*
+/// the caller's, plus one that uploads base backups.
 Result<> run_archiver(const Host& host, Store& store, const ArchiverOptions& options,
                       Monitor& monitor);
 

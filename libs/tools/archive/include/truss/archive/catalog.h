@@ -100,10 +100,11 @@ struct Location {
   /// The spans that hold the point, newest base backup first. All belong to one timeline. For a
   /// time, each span ends with the epoch (a period without a clock jump) that the time refers to.
   std::vector<Span> spans;
-  std::vector<std::string> warnings{};  ///< Reasons why the state may not be the one at that time.
+  std::vector<std::string> warnings{};  ///< Remarks on how the point was interpreted.
 };
 /// Finds the spans that hold `point`. *Errors:* kOutOfRange, with the nearest points that exist;
-/// kInvalidArgument if the point is ambiguous; a Problem's code if that problem may hide the point.
+/// kInvalidArgument if the point is ambiguous; a Problem's code if that problem may hide the point;
+/// kFailedPrecondition if the latest state is known to be stale and `point` names no timeline.
 Result<Location> locate(Store& store, const Catalog& catalog, const Point& point);
 
 struct VerifyResult {

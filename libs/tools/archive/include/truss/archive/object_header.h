@@ -56,7 +56,9 @@ struct ObjectHeader {
   Time time{};
   std::string key_id{};      ///< Empty if the object is not encrypted.
   std::string sealed_key{};  ///< The key of the object's blocks, encrypted to the public key.
-  std::string access{};      ///< Changes when users or roles change.
+  /// Changes with the authentication settings. The archiver reads them after it has received a
+  /// segment's revisions, and before it takes a base backup.
+  std::string access{};
   std::uint64_t changed_bytes = 0;  ///< The size of all revisions since the timeline began.
   /// The archive's own clock, which retention uses. It starts at the wall time and then advances
   /// only with the monotonic clocks of running archivers, so a clock jump does not affect it.
@@ -89,6 +91,8 @@ struct ObjectHeader {
   WriterState writer_state = WriterState::kActive;
   bool unfenced = false;  ///< The writer found that the store ignores conditional writes.
   std::string alert{};    ///< Why the writer cannot continue. Empty in normal operation.
+  /// The alert says that the archived cluster is gone, so the archive is not behind that cluster.
+  bool cluster_replaced = false;
   /// Without encryption: a HashKV value and a digest of the later revisions (a StateCheckpoint).
   std::string state_checkpoint{};
   /// The timeline from which this one descends through automatically begun timelines, or 0 if none.
@@ -110,6 +114,9 @@ struct ObjectHeader {
   /// The base backup was taken early because a timeline began, so it does not count for
   /// --keep-bases.
   bool surplus = false;
+  /// The revisions before this one may have been written under other authentication settings than
+  /// the base backup holds. It is 0 unless the base backup was rewound across a change of them.
+  std::int64_t access_since = 0;
   std::string earlier_base_backups{};  ///< Encoded BaseBackupTimes, which date the base backups
                                        ///< that become unreadable.
 };

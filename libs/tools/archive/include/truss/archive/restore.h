@@ -43,6 +43,8 @@ struct RestoreOptions {
   /// starts without history, `bump_revision` higher, or by default at least a billion higher.
   bool keep_revisions = false;
   bool dry_run = false;  ///< Read the base backup and the segments, but create nothing.
+  /// Accept a state whose authentication settings may differ from those in its base backup.
+  bool allow_outdated_auth = false;
 };
 
 struct Restored {
@@ -55,7 +57,8 @@ struct Restored {
 /// number of keys.
 /// *Errors:* those of the store and snaptool::restore(); kOutOfRange or kInvalidArgument for a
 /// missing or ambiguous point; kCorruption, naming the object; kFailedPrecondition if the private
-/// key is missing. *Durability:* each directory appears atomically.
+/// key is missing, or if the archive lacks the state's authentication settings. *Durability:* each
+/// directory appears atomically.
 Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
                          const RestoreOptions& options, const snaptool::Progress& progress = {});
 

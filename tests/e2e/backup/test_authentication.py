@@ -1,0 +1,113 @@
+"""No restore serves a key under other authentication settings than it was written under, unless a flag allows that."""
+import pytest
+
+from e2e.backup import s3
+from e2e.backup.archive import against_etcd, freeze
+from harness import GatewayError, b64, wait_for
+
+LOGIN = "--user=root:secret"
+
+
+def add_root(member):
+    member.call("auth/user/add", name="root", password="secret")
+    member.call("auth/role/add", name="root")
+    member.call("auth/user/grant", user="root", role="root")
+
+
+def enable(member):
+    member.call("auth/enable")
+    member.log_in("root", "secret")
+
+
+def dry_run(archive, *flags, code=0):
+    return archive.command("restore", "--dry-run", "--data-dir", archive.lab.unique_path("new"), *flags, code=code)
+
+
+@against_etcd()
+@pytest.mark.parametrize("down", [False, True], ids=["running", "down"])
+def test_keys_after_auth_enable_need_the_next_base(member, bucket, bucket_archive, down):
+    archive = bucket_archive
+    add_root(member)
+    public = member.put("public", "1")
+    archiver = archive.follow(member, LOGIN)
+    bucket.backend.rule = lambda method, key, *_: method == "PUT" and key.endswith(".base") and s3.error(403, "AccessDenied")
+    if down:
+        archiver.kill()
+    enable(member)
+    secret = member.put("secret", "1")
+    if down:
+        archiver.launch()
+    archive.reaches(secret)
+    archiver.kill()
+    assert f"--rev {public};" in dry_run(archive, code=5).err
+    assert "authentication" in archive.drill(member, code=1)["error"]
+    dry_run(archive, "--rev", public)
+    dry_run(archive, "--allow-outdated-auth")
+    bucket.backend.rule = lambda *_: None
+    archiver = archive.follow(member, LOGIN)
+    archive.wait_status(lambda status: status["spans"][0]["bases"] == 2, "a new base", archiver)
+    archive.finish(archiver)
+    archive.replace(member, archive.address)
+    assert member.http("/v3/kv/range", {"key": b"secret"}).status != 200
+    member.log_in("root", "secret")
+    assert member.get("secret") == "1"
+
+
+def test_a_cluster_that_dies_before_the_settings_are_read_leaks_no_key(member, archive):
+    add_root(member)
+    member.put("public", "1")
+    archiver = archive.follow(member, LOGIN)
+    freeze(archiver)
+    enable(member)
+    member.put("secret", "1")
+    member.kill()
+    archiver.resume()
+    archiver.wait_for_log("retrying")
+    assert list(archive.records()) == [b64("public")]
+
+
+def test_confirmed_keys_are_stored_when_the_cluster_dies(member, archive):
+    member.put("first", "1")
+    archiver = archive.spawn([member], every="1h")
+    archiver.wait_for_log("stored .*base")
+
+    def raft_index():
+        return int(member.call("maintenance/status")["raftIndex"])
+
+    def put_and_wait_for_auth_status(key):
+        before, revision = raft_index(), member.put(key, "1")
+        wait_for(lambda: raft_index() >= before + 2, "the archiver to read the authentication settings")
+        return revision
+    confirmed = put_and_wait_for_auth_status("confirmed")
+    put_and_wait_for_auth_status("last")  # The response may die with the member.
+    member.kill()
+    archive.wait_status(lambda status: status["revision"] >= confirmed, "the confirmed key to be stored")
+
+
+@against_etcd()
+def test_a_new_timeline_does_not_give_missed_keys_later_settings(member, archive):
+    encrypt, decrypt = archive.keygen()
+    add_root(member)
+    enable(member)
+    before = member.put("a", "1")
+    archive.finish(archive.follow(member, LOGIN, *encrypt))
+    secret = member.put("secret", "1")
+    member.call("kv/deleterange", key=b"secret")
+    member.call("auth/disable")
+    archive.finish(archive.follow(member, LOGIN, *encrypt))
+    assert "--allow-outdated-auth" in dry_run(archive, "--rev", secret, *decrypt, code=5).err
+    dry_run(archive, "--rev", before, *decrypt)
+    dry_run(archive, *decrypt)
+
+
+def test_a_new_password_is_restored(member, archive):
+    add_root(member)
+    enable(member)
+    member.call("auth/user/add", name="app", password="old")
+    archiver = archive.follow(member, LOGIN)
+    member.call("auth/user/changepw", name="app", password="new")
+    archive.wait_status(lambda status: status["spans"][0]["bases"] == 2, "a new base", archiver)
+    archive.finish(archiver)
+    archive.replace(member, archive.address)
+    with pytest.raises(GatewayError, match="authentication failed"):
+        member.call("auth/authenticate", name="app", password="old")
