@@ -56,8 +56,8 @@ def test_an_operator_can_log_in_and_save_a_snapshot_after_all_members_lost_their
 def test_a_write_that_can_never_commit_does_not_block_the_login(lab):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
     cluster[0].put("before", "value")
-    cluster[0].enable_auth()
     leader, followers = cluster.leader(), cluster.followers()
+    leader.enable_auth()
     for member in followers:
         shutil.rmtree(member.data)
     for member in followers:
@@ -72,7 +72,7 @@ def test_a_write_that_can_never_commit_does_not_block_the_login(lab):
 
 
 def test_a_busy_member_survives_the_deletion(lab):
-    member = lab.member(TRUSS, flags=["--snapshot-count=1"])
+    member = lab.member(TRUSS, "--snapshot-count=1")
     member.put("before", "value")
     shutil.rmtree(member.data)
     with pytest.raises(GatewayError, match="write-ahead log has been deleted"):
