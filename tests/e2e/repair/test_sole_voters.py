@@ -25,6 +25,7 @@ class SoleVoter(Original):
 
     def __init__(self, lab, kind, history, wal):
         self.name, self.purged_through, self._endings = f"{kind}, {history} {wal}", 0, []
+        self.writer = kind
         self.cluster = lab.cluster(kind, flags=["--snapshot-count=25", *QUICK], env={"ETCD_VERIFY": None})
         self.member = member = self.cluster[0]
         list(self._write(random.Random(0), lease=1))
@@ -124,6 +125,16 @@ def check_readers(lab, voter, served, damaged):
     return len(silent)
 
 
+def may_be_torn_write_of_etcd(voter, report):
+    """Whether only the last write of etcd 3.4 is lost, and the hard state in that write is the only sign of its commit.
+
+    A power failure during that write leaves the same files, so the member must start.
+    """
+    last_write = [[report["lastIndex"] + 1] * 2]
+    has_database = report["consistentIndex"] > 0
+    return voter.writer == ETCD and has_database and report["committedBy"] == "hard state" and report["lostRanges"] == last_write
+
+
 def check_seed(lab, voters, seed):
     voter, served = voters(seed % len(SHAPES)), lab.dir / "served.db"
     member = voter.member
@@ -143,6 +154,9 @@ def check_seed(lab, voters, seed):
         print("outcome: the member serves corrupt data")
         return
     outcome = "repaired" if fsck.code else "needs no repair"
+    if repair.code == 5 and may_be_torn_write_of_etcd(voter, report):
+        outcome = "the member discards etcd's last write, which walctl does only with --discard-lost"
+        repair = walctl("repair", "--discard-lost", member.data, *voter.flags, code=None)
     assert repair.code == 0, repair.output
     if fsck.code != 0:
         walctl("fsck", member.data, *voter.flags)
