@@ -130,7 +130,7 @@ def may_be_torn_write_of_etcd(voter, report):
 
     A power failure during that write leaves the same files, so the member must start.
     """
-    last_write = [[report["lastIndex"] + 1] * 2]
+    last_write = [[report["lastIndex"] + 1, report["committed"]]]
     has_database = report["consistentIndex"] > 0
     return voter.writer == ETCD and has_database and report["committedBy"] == "hard state" and report["lostRanges"] == last_write
 
