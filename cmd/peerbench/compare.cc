@@ -19,7 +19,8 @@ int run_compare(Session& session, tool::Console& console) {
   const auto comparison = peertool::compare(*earlier, *later);
   if (!comparison) return failed(console, comparison.error());
   console.out << peertool::render(*comparison, session.output.format());
-  return peertool::any_slower(*comparison) ? tool::kFoundWrong : tool::kFine;
+  return peertool::any_slower(*comparison) || comparison->incomplete ? tool::kFoundWrong
+                                                                     : tool::kFine;
 }
 
 }  // namespace

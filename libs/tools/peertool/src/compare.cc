@@ -236,6 +236,7 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
     if (after == later.series.end() || before.latency.count == 0) continue;
     if (after->latency.count == 0) {
       out.notes.push_back(before.name + ": the later run has no samples");
+      out.incomplete = true;
       continue;
     }
     if (!before.steady || !after->steady) {
@@ -258,8 +259,8 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
                 "cannot compare the reports: they have no latency measurement in common");
   }
   out.verdict = overall(out.differences);
-  if (out.verdict != Change::kSlower && later.problems.size() > earlier.problems.size())
-    out.verdict = Change::kUncertain;
+  if (later.problems.size() > earlier.problems.size()) out.incomplete = true;
+  if (out.verdict != Change::kSlower && out.incomplete) out.verdict = Change::kUncertain;
   if (out.verdict == Change::kUncertain || out.verdict == Change::kSlower) out.next = later.command;
   return out;
 }

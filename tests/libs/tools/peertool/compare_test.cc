@@ -65,6 +65,20 @@ TEST_CASE("a run that wasn't steady cannot show a small difference") {
   CHECK_FALSE(any_slower(*c));
 }
 
+TEST_CASE("a comparison is incomplete if the later run lost a measurement or had a new problem") {
+  Report earlier = report(1'000'000, 1);
+  earlier.series.push_back(earlier.series[0]);
+  earlier.series[1].name = "second";
+  CHECK_FALSE(compare(earlier, earlier)->incomplete);
+  Report later = earlier;
+  later.series[1].latency.count = 0;
+  CHECK(compare(earlier, later)->incomplete);
+  later = earlier;
+  later.problems.emplace_back("3 requests failed");
+  CHECK(compare(earlier, later)->incomplete);
+  CHECK_FALSE(compare(later, earlier)->incomplete);
+}
+
 TEST_CASE("few batches, other kinds and other distributions are not compared") {
   CHECK(compare(report(1'000'000, 1, 2), report(2'000'000, 2, 2))->differences[0].verdict ==
         Change::kTooFew);

@@ -38,6 +38,7 @@ struct Comparison {
   std::vector<Difference> differences{};
   Change verdict = Change::kSame;  ///< of all differences together; never kTooFew
   std::string next{};              ///< how to measure again, where that would help
+  bool incomplete = false;         ///< the later run has lost a measurement, or had more problems
 };
 
 /// Distributions of the same name, by resampling their batches. A difference counts if its 95 %
