@@ -72,11 +72,19 @@ Error with_advice_for_full_volume(Session& session, const CompactWanted& wanted,
   return error;
 }
 
+Result<> check_source(Session& session, const Image& image, const CompactWanted& wanted,
+                      tool::Console& console) {
+  TRUSS_TRY(check_size_and_hash(session.files, image));
+  TRUSS_TRY(check_last_commit(image));
+  return check_copy_is_current(session, console, wanted.file, image, wanted.out);
+}
+
 /// Prints the result of --dry-run.
 Result<> show_plan(Session& session, const Image& image, const CompactWanted& wanted,
                    tool::Console& console) {
+  TRUSS_TRY(check_source(session, image, wanted, console));
+  TRUSS_TRY(check_compactable(image, wanted.options(session)));
   const Census census = census_of(session, console, image);
-  if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
   tool::Record record;
   record.add("would compact", "file", image.path())
       .add("bytes now", "oldBytes", image.file_bytes())
@@ -91,25 +99,16 @@ Result<> show_plan(Session& session, const Image& image, const CompactWanted& wa
 Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Console& console) {
   TRUSS_TRY(check_numbers(wanted));
   if (wanted.out.dry_run) {
-    return with_image(session, console, wanted.file, [&](const Image& image) -> Result<int> {
-      TRUSS_TRY(check_size_and_hash(session.files, image));
-      TRUSS_TRY(show_plan(session, image, wanted, console));
-      return tool::kFine;
-    });
+    TRUSS_TRY(check_destination(session, wanted.file, wanted.out));
+    TRUSS_ASSIGN(const Image image, Image::open(session.files, wanted.file, {}));
+    const Result<> shown = show_plan(session, image, wanted, console);
+    if (!shown) return Unexpected(image.moved_on() ? moved_on(image.path()) : shown.error());
+    return tool::kFine;
   }
   CompactReport report;
-  std::string meta_page_warning;
   const auto copy = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
-    if (!wanted.out.in_place) warn_of_newer_entries(session.files, console, image);
-    TRUSS_TRY(check_size_and_hash(session.files, image));
-    meta_page_warning = doubt_about_state(image);
-    if (!meta_page_warning.empty() && wanted.out.in_place && wanted.out.discard) {
-      return fail(Code::kFailedPrecondition,
-                  "bolt " + path + ": " + meta_page_warning +
-                      "; rerun without --discard-original to keep the original file",
-                  tool::suggest({"boltctl", "compact", wanted.file, "--in-place"}));
-    }
+    TRUSS_TRY(check_source(session, image, wanted, console));
     CompactOptions options = wanted.options(session);
     tool::Progress progress(console, session.clock, !session.output.no_progress, "compacting",
                             image.view().page_limit * image.page_size());
@@ -127,7 +126,6 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
       .add("bytes before", "oldBytes", report.old_bytes)
       .add("bytes after", "newBytes", report.new_bytes)
       .add("pairs", "pairs", report.pairs);
-  if (!meta_page_warning.empty()) record.add("caution", "caution", meta_page_warning);
   if (!written.original.empty()) record.add("original", "original", written.original);
   console.out << record.render(session.output.format());
   return tool::kFine;

@@ -80,21 +80,13 @@ Result<int> show(Session& session, const Image& image, const FreelistWanted& wan
 /// Copies the file, then has the engine commit its freelist in the form asked for.
 Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Console& console) {
   const bool synced = wanted.form == "synced";
-  if (wanted.out.dry_run) {
-    TRUSS_ASSIGN(const Image image, Image::open(session.files, wanted.file, {}));
-    const bool stored = image.meta().freelist != bolt::kNoFreelist;
-    tool::Record plan;
-    plan.add("would convert", "file", image.path())
-        .add("freelist", "freelist", wanted.form)
-        .add("already in this form", "already", stored == synced);
-    console.out << plan.render(session.output.format());
-    return tool::kFine;
-  }
-  std::string doubt;
+  bool stored = false;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     TRUSS_TRY(check_size_and_hash(session.files, image));
-    doubt = doubt_about_state(image);
+    TRUSS_TRY(check_last_commit(image));
+    TRUSS_TRY(check_copy_is_current(session, console, wanted.file, image, wanted.out));
+    stored = image.meta().freelist != bolt::kNoFreelist;
     TRUSS_TRY(copy_file(session.files, path, result.file()));
     if (bolt::freelist_out_of_range(image.meta()))
       TRUSS_TRY(abandon_freelist(image, result.file()));
@@ -106,11 +98,19 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
     TRUSS_TRY(result.lend(rewrite));
     return finish_edited_copy(session.files, image, Edit::kContents, result.file(), result.path());
   };
+  if (wanted.out.dry_run) {
+    TRUSS_TRY(write_scratch(session, console, wanted.file, wanted.out, write));
+    tool::Record plan;
+    plan.add("would convert", "file", db_path(session.files, wanted.file))
+        .add("freelist", "freelist", wanted.form)
+        .add("already in this form", "already", stored == synced);
+    console.out << plan.render(session.output.format());
+    return tool::kFine;
+  }
   TRUSS_ASSIGN(const Written written,
                write_output(session, console, wanted.file, wanted.out, write));
   tool::Record record;
   record.add("written", "file", written.path).add("freelist", "freelist", wanted.form);
-  if (!doubt.empty()) record.add("caution", "caution", doubt);
   if (!written.original.empty()) record.add("original", "original", written.original);
   console.out << record.render(session.output.format());
   return tool::kFine;

@@ -7,6 +7,7 @@
 #include "output_file.h"
 
 #include "truss/bolt/meta_pages.h"
+#include "truss/common/own_files.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
@@ -16,6 +17,7 @@ namespace truss::boltctl {
 namespace {
 
 constexpr const char* kOriginal = ".original";
+constexpr const char* kTemporary = ".boltctl-tmp";
 constexpr int kReadAttempts = 4;
 
 /// Preserves `from` under the name `to` with a hard link, which survives when `from` is replaced.
@@ -67,12 +69,27 @@ Result<std::string> result_name(Session& session, const std::string& source,
                     "copy of the original",
                 tool::suggest(tool::typed_with({"--to", out.to + ".new"})));
   }
-  TRUSS_TRY(waltool::check_output_path(session.files, out.to, {source}, ".boltctl-tmp"));
+  TRUSS_TRY(waltool::check_output_path(session.files, out.to, {source}, kTemporary));
   if (existing && !out.force) {
     return fail(Code::kFailedPrecondition, out.to + " already exists: use --force to overwrite it",
                 tool::retry_with({"--force"}));
   }
   return out.to;
+}
+
+Unexpected in_use(const std::string& path) {
+  return fail(Code::kUnavailable,
+              "bolt " + path + ": in use" + tool::held_by(path) +
+                  ": stop that process first, or write to another file with --to FILE",
+              tool::suggest_stop(path));
+}
+
+/// Creates the temporary file for `target`. An error names `target`.
+Result<Replacement> begin_output(Session& session, const std::string& target) {
+  auto result = Replacement::begin(session.files, target);
+  if (result) return result;
+  return Unexpected(
+      waltool::without_temporary(result.error(), target + kTemporary, target, target));
 }
 
 /// Opens the source file. If the file is to be replaced, it stays locked until it is closed.
@@ -82,14 +99,8 @@ Result<std::unique_ptr<File>> lock_source(Session& session, tool::Console& conso
   const auto locked = file->try_lock(LockKind::kFlock, to_replace);
   if (locked || (!to_replace && bolt::has_no_locks(locked.error()))) return file;
   if (locked.error().code != Code::kUnavailable) return Unexpected(locked.error());
-  const std::string holder = tool::held_by(path);
-  if (to_replace) {
-    return fail(Code::kUnavailable,
-                "bolt " + path + ": in use" + holder +
-                    ": stop that process first, or write to another file with --to FILE",
-                tool::suggest_stop(path));
-  }
-  console.err << "boltctl: " << path << ": the file is being written" << holder
+  if (to_replace) return in_use(path);
+  console.err << "boltctl: " << path << ": the file is being written" << tool::held_by(path)
               << "; reading its last commit, which may lack the latest writes\n";
   return file;
 }
@@ -97,10 +108,13 @@ Result<std::unique_ptr<File>> lock_source(Session& session, tool::Console& conso
 /// Runs `write` up to `tries` times, until the source does not change during a run. The result or
 /// error of a run during which the source changed is discarded.
 Result<> write_from_unchanged_source(File& source, const std::string& path, int tries,
-                                     Replacement& result, const Write& write) {
+                                     const std::string& target, Replacement& result,
+                                     const Write& write) {
   for (; tries > 0; --tries) {
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(source));
     Result<> done = write(path, result);
+    if (!done)
+      done = Unexpected(waltool::without_temporary(done.error(), result.path(), path, target));
     if (!watch.moved_on()) return done;
     // A retry cannot help after an I/O error.
     if (!done && done.error().sys_errno != 0) return done;
@@ -142,10 +156,10 @@ Result<Written> write_output(Session& session, tool::Console& console, const std
   }));
   TRUSS_ASSIGN(const auto source_file, lock_source(session, console, path, out.in_place));
   if (out.in_place && !out.discard) written.original = path + kOriginal;
-  TRUSS_ASSIGN(Replacement result, Replacement::begin(session.files, written.path));
+  TRUSS_ASSIGN(Replacement result, begin_output(session, written.path));
   // Never retry in place: a writer that bypassed the lock would keep writing to the replaced file.
   TRUSS_TRY(write_from_unchanged_source(*source_file, path, out.in_place ? 1 : kReadAttempts,
-                                        result, write));
+                                        written.path, result, write));
   const tool::InterruptGuard uninterruptible;
   if (!written.original.empty()) TRUSS_TRY(keep_original(session, path, written.original));
   const auto& keep_owner = session.environment.keep_owner;
@@ -153,15 +167,40 @@ Result<Written> write_output(Session& session, tool::Console& console, const std
   return written;
 }
 
+Result<> check_destination(Session& session, const std::string& source, const OutputFile& out) {
+  if (!out.in_place && out.to.empty()) return {};
+  TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
+  TRUSS_ASSIGN(const std::string target, result_name(session, path, out));
+  if (out.in_place && !tool::held_by(path).empty()) return in_use(path);
+  TRUSS_TRY(session.files.stat(parent_path(target)));
+  return check_replaceable(session.files, target);
+}
+
+Result<> check_copy_is_current(Session& session, tool::Console& console, const std::string& source,
+                               const Image& image, const OutputFile& out) {
+  if (out.to.empty()) return {};  // The member applies its WAL to a database that stays in place.
+  const std::string newer = newer_entries(session.files, image);
+  if (!session.files.stat(source).value_or(FileInfo()).directory) {
+    if (!newer.empty()) console.err << "boltctl: " << image.path() << ": " << newer << "\n";
+    return {};
+  }
+  if (newer.empty() && !image.live()) return {};
+  const std::string why =
+      image.live() ? "the member is running, so its database may lack the latest writes" : newer;
+  return fail(Code::kFailedPrecondition,
+              source + ": " + why + "; to copy the database alone, name " + image.path());
+}
+
 /// Performs only step 2, for --dry-run, and returns the temporary file.
 Result<Replacement> write_scratch(Session& session, tool::Console& console,
                                   const std::string& source, const OutputFile& out,
                                   const Write& write) {
   TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
+  TRUSS_TRY(check_destination(session, source, out));
   TRUSS_ASSIGN(const auto source_file, lock_source(session, console, path, false));
-  TRUSS_ASSIGN(Replacement scratch,
-               Replacement::begin(session.files, out.to.empty() ? tool::beside(path, "") : out.to));
-  TRUSS_TRY(write_from_unchanged_source(*source_file, path, kReadAttempts, scratch, write));
+  const std::string target = out.to.empty() ? tool::beside(path, "") : out.to;
+  TRUSS_ASSIGN(Replacement scratch, begin_output(session, target));
+  TRUSS_TRY(write_from_unchanged_source(*source_file, path, kReadAttempts, target, scratch, write));
   return scratch;
 }
 

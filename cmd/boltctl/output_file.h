@@ -35,6 +35,15 @@ struct Written {
 Result<Written> write_output(Session& session, tool::Console& console, const std::string& source,
                              const OutputFile& out, const Write& write);
 
+/// Rejects the destination as write_output() would, for --dry-run, which needs none. Takes no lock.
+Result<> check_destination(Session& session, const std::string& source, const OutputFile& out);
+
+/// Checks that a copy of `image` has all writes of the `source` that the user has named. The copy
+/// of a database lacks those that are only in the WAL, so the user must then name the database
+/// itself, and gets a warning. Errors: kFailedPrecondition.
+Result<> check_copy_is_current(Session& session, tool::Console& console, const std::string& source,
+                               const Image& image, const OutputFile& out);
+
 /// The same work for --dry-run: the result goes with what is returned.
 Result<Replacement> write_scratch(Session& session, tool::Console& console,
                                   const std::string& source, const OutputFile& out,

@@ -242,17 +242,17 @@ waltool::Advice next_of(Session& session, const SalvageArguments& arguments,
       waltool::situation_of(session.files, {arguments.file, arguments.wal_dir}, finding, made));
 }
 
-/// Warns if the member's WAL may hold writes that the result lacks.
-void warn_of_entries_left_out(Session& session, const SalvageArguments& arguments,
-                              const Salvaged& salvaged, tool::Console& console) {
+/// Returns a warning if the member's WAL may hold writes that the file `made` lacks.
+std::string entries_left_out(Session& session, const SalvageArguments& arguments,
+                             const Salvaged& salvaged, const std::string& made) {
   const std::string db = tool::db_of(session.files, arguments.file).value_or("");
-  const auto result = waltool::read_db(session.files, salvaged.made);
-  if (db.empty() || !result || !arguments.wal_dir.empty()) return;
+  if (db.empty() || arguments.out.in_place || !arguments.wal_dir.empty()) return {};
+  const auto result = waltool::read_db(session.files, made);
+  if (!result) return {};
   const std::string warning =
       waltool::warning_of_newer_entries(session.files, db, result->meta.consistent_index);
-  if (warning.empty()) return;
-  console.err << "boltctl: " << salvaged.made << ": " << warning
-              << (salvaged.has_log ? "; `walctl log` lists them\n" : "; pass --wal-dir\n");
+  if (warning.empty()) return {};
+  return warning + (salvaged.has_log ? "; `walctl log` lists them" : "; pass --wal-dir");
 }
 
 Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
@@ -285,14 +285,17 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
     }));
     return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
   };
+  std::string left_out;
   if (arguments.out.dry_run) {
-    TRUSS_TRY(write_scratch(session, console, arguments.file, arguments.out, write));
+    TRUSS_ASSIGN(const Replacement scratch,
+                 write_scratch(session, console, arguments.file, arguments.out, write));
+    left_out = entries_left_out(session, arguments, salvaged, scratch.path());
   } else {
     TRUSS_ASSIGN(const Written written,
                  write_output(session, console, arguments.file, arguments.out, write));
     salvaged.made = written.path;
     console.err << "boltctl: wrote " << written.path << "\n";
-    if (!arguments.out.in_place) warn_of_entries_left_out(session, arguments, salvaged, console);
+    left_out = entries_left_out(session, arguments, salvaged, written.path);
     if (salvaged.missing && !salvaged.intact() &&
         (salvaged.end_unknown() || !salvaged.missing->revisions.empty())) {
       console.err << "boltctl: keep this report, because the new file is well-formed, and later "
@@ -305,7 +308,9 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
                   << cluster::kRevisionBumpFlags << "\n";
     }
   }
-  if (salvaged.refilled.first.value() > 0 && !salvaged.refilled.mismatch.empty()) {
+  if (!left_out.empty()) console.err << "boltctl: " << arguments.file << ": " << left_out << "\n";
+  const bool mismatch = salvaged.refilled.first.value() > 0 && !salvaged.refilled.mismatch.empty();
+  if (mismatch) {
     console.err << "boltctl: warning: " << salvaged.refilled.mismatch
                 << ". The WAL was replayed, because corruption can have the same effect. If the "
                    "files come from different clusters, salvage a copy of the original database "
@@ -318,7 +323,8 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
            "for example by an unreadable entry, that key may exist again\n";
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
-  return salvaged.intact() ? tool::kFine : tool::kFoundWrong;
+  const bool in_doubt = !left_out.empty() || mismatch || salvaged.refilled.keys_in_doubt > 0;
+  return salvaged.intact() && !in_doubt ? tool::kFine : tool::kFoundWrong;
 }
 
 }  // namespace

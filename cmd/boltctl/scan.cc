@@ -97,6 +97,7 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
   TRUSS_ASSIGN(const auto shown, wanted.forms.open(session, console, wanted.redact));
   PrefixFilter filter(wanted.prefixes);
   std::uint64_t unreadable = 0;
+  bool corrupt = false;  // Partly overwritten free pages are normal, so they do not set this.
   const Census census = census_of(session, console, image);
   Findings findings(session.output.format(), shown, console.out);
   for (std::uint64_t id = bolt::kFirstDataPage; id < image.file_pages();) {
@@ -114,11 +115,13 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
     const std::vector<ByteView> path =
         reached ? census.buckets[census.owner[id]].path : std::vector<ByteView>{"key"};
     const std::string use = known ? use_name(census.pages[id]) : "past the last page";
+    const std::uint64_t undecodable = filter.undecodable();
     for (const bolt::KeyValue& kv : leaf->pairs) {
       if (is_wanted(wanted, filter, kv)) findings.add(id, use, path, kv);
       for (const bolt::KeyValue& revision : inline_revisions(kv))
         if (is_wanted(wanted, filter, revision)) findings.add(id, use, {"key"}, revision);
     }
+    if (reached && filter.undecodable() > undecodable) corrupt = true;
     id += reached ? leaf->pages : 1;
   }
   findings.finish();
@@ -128,11 +131,14 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
                 << "the output omits what corrupt pages held; first error: " << census.first_fault
                 << "\n";
   if (census.faults == 0 && image.meta().root_checksum) {
-    if (const auto corrupt = bolt::verify(image.view(), image.meta()); !corrupt.empty())
-      console.err << "boltctl: " << corrupt.front().message
+    if (const auto faults = bolt::verify(image.view(), image.meta()); !faults.empty()) {
+      console.err << "boltctl: " << faults.front().message
                   << "; the result may be wrong or incomplete\n";
+      corrupt = true;
+    }
   } else if (const auto hashed = verify_hash(session, console, image); !hashed) {
     console.err << "boltctl: " << hashed.error().message << "\n";
+    corrupt = true;
   }
   if (const std::uint64_t omitted = unreadable + filter.undecodable())
     console.err << place << "the output omits elements of used or free pages that cannot be read: "
@@ -141,7 +147,7 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
     console.err << place
                 << "no readable leaf page has a match; fragments of overwritten pages and the WAL "
                    "were not searched\n";
-  return tool::kFine;
+  return corrupt || census.faults > 0 ? tool::kFoundWrong : tool::kFine;
 }
 
 }  // namespace

@@ -13,15 +13,20 @@
 
 namespace truss::boltctl {
 
-void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image) {
-  if (image.live() || datadir::find(fs, image.path()).db.empty()) return;
+std::string newer_entries(FileSystem& fs, const Image& image) {
+  if (image.live() || datadir::find(fs, image.path()).db.empty()) return {};
   const auto meta = schema::read_meta(image.tx());
-  if (!meta || !is_db_of_etcd(image)) return;
-  const std::string warning =
-      waltool::warning_of_newer_entries(fs, image.path(), meta->consistent_index);
-  if (warning.empty()) return;
-  console.err << "boltctl: " << image.path() << ": " << warning
-              << "; the member applies the committed ones when it starts\n";
+  if (!meta || !is_db_of_etcd(image)) return {};
+  return waltool::warning_of_newer_entries(fs, image.path(), meta->consistent_index);
+}
+
+void warn_if_outdated(FileSystem& fs, tool::Console& console, const Image& image) {
+  if (const std::string doubt = doubt_about_state(image); !doubt.empty()) {
+    console.err << "boltctl: " << image.path() << ": " << doubt << "\n";
+  } else if (const std::string newer = newer_entries(fs, image); !newer.empty()) {
+    console.err << "boltctl: " << image.path() << ": " << newer
+                << "; the member applies the committed ones when it starts\n";
+  }
 }
 
 void add_state_option(tool::Command& command, std::int64_t* slot) {
@@ -67,6 +72,24 @@ std::string doubt_about_state(const Image& image) {
   return {};
 }
 
+Result<> check_last_commit(const Image& image) {
+  const std::string doubt = doubt_about_state(image);
+  if (doubt.empty()) return {};
+  return fail(Code::kCorruption, "bolt " + image.path() + ": " + doubt +
+                                     "; only `boltctl salvage` copies such a file");
+}
+
+Result<int> unless_commit_is_hidden(Result<int> code, const Image& image, int slot) {
+  // A meta page that is being written only looks corrupt.
+  if (code != tool::kFine || slot >= 0 || image.raw() || image.live() ||
+      doubt_about_state(image).empty())
+    return code;
+  return fail(Code::kCorruption, "bolt " + image.path() +
+                                     ": the output may lack the last commit; to accept that, pass "
+                                     "--state " +
+                                     std::to_string(image.slot()));
+}
+
 Result<bool> verify_hash(Session& session, tool::Console& console, const Image& image) {
   tool::Progress progress(console, session.clock, !session.output.no_progress, "hashing",
                           image.file_bytes());
@@ -108,10 +131,8 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   if (image->meta().page_size == 0) {
     if (const auto other = waltool::identify_input(session.files, image->path()))
       console.err << "boltctl: " << image->path() << ": " << other->what << "\n";
-  } else if (const std::string doubt = doubt_about_state(*image); !doubt.empty()) {
-    console.err << "boltctl: " << image->path() << ": " << doubt << "\n";
   } else {
-    warn_of_newer_entries(session.files, console, *image);
+    warn_if_outdated(session.files, console, *image);
   }
   // A file that is being written gets its complete output, after the warning above. For any other
   // file, the output stops if the file changes.
@@ -119,6 +140,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   if (!image->live()) output.emplace(console, [&] { return !image->moved_on(); });
   auto code = read_despite_hash(session, console, *image, [&] { return body(*image); });
   output.reset();
+  code = unless_commit_is_hidden(std::move(code), *image, options.slot);
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
   console.err << "boltctl: " << image->path()
               << ": the file changed while it was being read, so the output "

@@ -63,8 +63,19 @@ Error moved_on(const std::string& path);
 /// be the last committed one. Returns an empty string otherwise.
 std::string doubt_about_state(const Image& image);
 
-/// Warns if the file belongs to a crashed member whose latest writes are only in its WAL.
-void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image);
+/// Fails with kCorruption if doubt_about_state() has a warning, because a copy would hide the loss.
+Result<> check_last_commit(const Image& image);
+
+/// Prints why the image may lack the latest writes: a corrupt meta page, or a crashed member's WAL.
+void warn_if_outdated(FileSystem& fs, tool::Console& console, const Image& image);
+
+/// Returns a warning if the file belongs to a crashed member whose latest writes are only in its
+/// WAL. Returns an empty string otherwise.
+std::string newer_entries(FileSystem& fs, const Image& image);
+
+/// Turns the success of a read into kCorruption if a corrupt meta page may hide a later commit. A
+/// raw image, and one whose meta page the user has selected (`slot` is not -1), are as requested.
+Result<int> unless_commit_is_hidden(Result<int> code, const Image& image, int slot);
 
 /// Runs recovery::verify_end() with a progress bar.
 Result<bool> verify_hash(Session& session, tool::Console& console, const Image& image);

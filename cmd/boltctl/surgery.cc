@@ -13,6 +13,7 @@
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/move_bucket.h"
 #include "truss/bolttool/typed_names.h"
+#include "truss/waltool/output_path.h"
 
 namespace truss::boltctl {
 namespace {
@@ -25,15 +26,17 @@ struct SurgeryArguments {
   bool no_freelist = false;
   std::string bucket, new_name;
   bool flatten = false;
-  std::uint64_t stayed = 0;  ///< pairs that rename-bucket did not move
+  bool selects_commit = false;  ///< the operation edits a meta page
+  std::uint64_t stayed = 0;     ///< pairs that rename-bucket did not move
 };
 
 using Operation =
     std::function<Result<>(Session&, const Image&, const SurgeryArguments&, Replacement&)>;
 
-/// Checks the file at `path` and adds the remaining errors to the report, because one surgery
-/// operation rarely repairs everything. Returns the exit code.
-int check_and_report(tool::Record& record, Session& session, const std::string& path) {
+/// Checks the file at `path`, which the user knows as `name`, and adds the remaining errors to the
+/// report, because one surgery operation rarely repairs everything. Returns the exit code.
+int check_and_report(tool::Record& record, Session& session, const std::string& path,
+                     const std::string& name) {
   std::string first;
   std::uint64_t faults = 1;  // a file that cannot be opened counts as one error
   Result<> hash;
@@ -50,8 +53,10 @@ int check_and_report(tool::Record& record, Session& session, const std::string& 
     first = image.error().message;
   }
   record.add("errors remaining", "faults", faults);
-  if (!first.empty()) record.add("first error", "firstFault", first);
-  if (hash) return tool::kFine;
+  if (!first.empty())
+    record.add("first error", "firstFault",
+               waltool::without_temporary({Code::kCorruption, first}, path, name, name).message);
+  if (hash) return faults == 0 ? tool::kFine : tool::kFoundWrong;
   record.add("caution", "caution",
              std::string("the input snapshot's SHA-256 hash is wrong, so any value may be corrupt; "
                          "the copy keeps that hash"));
@@ -60,8 +65,11 @@ int check_and_report(tool::Record& record, Session& session, const std::string& 
 
 Result<int> operate(Session& session, const SurgeryArguments& arguments, const Operation& operation,
                     tool::Console& console) {
+  std::string doubt;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
+    TRUSS_TRY(check_copy_is_current(session, console, arguments.file, image, arguments.out));
+    if (!arguments.selects_commit) doubt = doubt_about_state(image);
     TRUSS_TRY(copy_file(session.files, path, result.file()));
     TRUSS_TRY(operation(session, image, arguments, result));
     // A bucket operation erases the unused pages. A page operation keeps them for later repairs.
@@ -77,18 +85,20 @@ Result<int> operate(Session& session, const SurgeryArguments& arguments, const O
     TRUSS_ASSIGN(Replacement scratch,
                  write_scratch(session, console, arguments.file, arguments.out, write));
     record.add("would write", "file", target);
-    code = check_and_report(record, session, scratch.path());
+    code = check_and_report(record, session, scratch.path(), target);
   } else {
     TRUSS_ASSIGN(const Written written,
                  write_output(session, console, arguments.file, arguments.out, write));
     record.add("written", "file", written.path);
     if (!written.original.empty()) record.add("original", "original", written.original);
-    code = check_and_report(record, session, written.path);
+    code = check_and_report(record, session, written.path, written.path);
   }
+  // A commit in the copy overwrites the corrupt meta page, and thus hides it from the check.
+  if (code == tool::kFine && !doubt.empty()) record.add("caution", "caution", doubt);
   if (arguments.stayed > 0)
     record.add("pairs not moved because of key conflicts", "stayed", arguments.stayed);
   console.out << record.render(session.output.format());
-  return code;
+  return arguments.stayed > 0 || !doubt.empty() ? tool::kFoundWrong : code;
 }
 
 tool::Command& add(tool::Command& surgery, Session& session, const char* name, const char* summary,
@@ -170,6 +180,7 @@ void add_page_operations(tool::Command& surgery, Session& session) {
 
 void add_meta_operations(tool::Command& surgery, Session& session) {
   auto revert = std::make_shared<SurgeryArguments>();
+  revert->selects_commit = true;
   add(surgery, session, "revert-meta",
       "undo the last transaction by reverting to the older meta page", revert,
       [](Session&, const Image& image, const SurgeryArguments&, Replacement& result) {
@@ -179,6 +190,7 @@ void add_meta_operations(tool::Command& surgery, Session& session) {
                "boltctl surgery revert-meta db --to before.db");
 
   auto update = std::make_shared<SurgeryArguments>();
+  update->selects_commit = true;
   add(surgery, session, "update-meta", "set fields of a meta page and recompute its checksum",
       update,
       [](Session&, const Image& image, const SurgeryArguments& w, Replacement& result) {
@@ -295,7 +307,8 @@ void add_surgery(tool::Command& root, Session& session) {
       .describe(
           "Surgery is a last resort: `boltctl salvage` is almost always the better choice. Each "
           "operation writes a modified copy, then checks the copy and reports the remaining "
-          "errors. With --in-place, the copy replaces FILE, and the old file is kept as "
+          "errors; the exit code is 1 if there are any. With --in-place, the copy replaces FILE, "
+          "and the old file is kept as "
           "FILE.original.")
       .example("Write a copy without the last transaction:",
                "boltctl surgery revert-meta db --to before.db");

@@ -107,8 +107,9 @@ std::string overview_text(const SpaceUsage& usage, const TopWanted& wanted, tool
   return out + revisions_text(usage, {"lease", wanted.rows.value_or(kOtherRows)}, format);
 }
 
+/// Returns the report, and sets `code` to kFoundWrong if its figures omit corrupt records.
 Result<std::string> top_of(Session& session, const Image& image, TopWanted wanted,
-                           tool::Console& console) {
+                           tool::Console& console, int& code) {
   const Census census = census_of(session, console, image);
   if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
   if (!is_db_of_etcd(image)) {
@@ -120,9 +121,11 @@ Result<std::string> top_of(Session& session, const Image& image, TopWanted wante
   }
   const bool revisions = wanted.by != "bucket";
   TRUSS_ASSIGN(const SpaceUsage usage, SpaceUsage::read(image, census, revisions));
-  if (const std::uint64_t corrupt = usage.totals().undecodable; corrupt > 0 && !image.moved_on())
+  if (const std::uint64_t corrupt = usage.totals().undecodable; corrupt > 0 && !image.moved_on()) {
     console.err << "boltctl: " << image.path() << ": the figures for keys may be wrong, because "
                 << corrupt << " corrupt records cannot be decoded\n";
+    code = tool::kFoundWrong;
+  }
   UsageOptions options{wanted.by.empty() ? "prefix" : wanted.by,
                        wanted.rows.value_or(kRowsOfOneTable), wanted.depth};
   if (session.json()) {
@@ -147,18 +150,17 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     if (image.live() && look == 1)
       console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
                   << "\n";
-    if (const std::string doubt = doubt_about_state(image); look == 1 && !doubt.empty())
-      console.err << "boltctl: " << image.path() << ": " << doubt << "\n";
-    if (look == 1) warn_of_newer_entries(session.files, console, image);
+    if (look == 1) warn_if_outdated(session.files, console, image);
     std::string seen;
     auto code = read_despite_hash(session, console, image, [&]() -> Result<int> {
-      TRUSS_ASSIGN(seen, top_of(session, image, wanted, console));
-      return tool::kFine;
+      int finding = tool::kFine;
+      TRUSS_ASSIGN(seen, top_of(session, image, wanted, console, finding));
+      return finding;
     });
     if (!seen.empty()) text = seen;
     if (image.moved_on()) continue;
     console.out << seen;
-    return code;
+    return unless_commit_is_hidden(std::move(code), image, static_cast<int>(wanted.slot));
   }
   if (text.empty()) {
     return Unexpected(moved_on(db_path(session.files, wanted.file)));
@@ -166,7 +168,7 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
   console.err << "boltctl: the file changed during every attempt to read it, so the figures may "
                  "mix old and new data\n";
   console.out << text;
-  return tool::kFine;
+  return tool::kFoundWrong;
 }
 
 }  // namespace

@@ -77,7 +77,7 @@ inline std::string judge(const std::string& image, Answers* answers = nullptr) {
   if (must(read_file(fs, "/db")) != image) return "the file was written to";
   if (check.code != 0 && check.code != 1) return "check: " + check.err;
   if (dump.code != 0 && dump.code != tool::kCorruptInput) return "dump: " + dump.err;
-  if (scan.code != 0) return "scan: " + scan.err;
+  if (scan.code != 0 && (scan.code != 1 || check.code == 0)) return "scan: " + scan.err;
   if (saved.code != 0 && saved.code != 1 && saved.code != tool::kCorruptInput) {
     return "salvage: " + saved.err;
   }

@@ -165,9 +165,10 @@ TEST_CASE("salvage recovers the pairs of a single-transaction file whose root is
 TEST_CASE("rename-bucket overwrites no value, and remove-bucket removes only one bucket") {
   Accounts accounts(2, true);
   const Pairs before = accounts.state();
-  CHECK(mentions(run(accounts.fs, {"surgery", "rename-bucket", "/db", "--bucket", "a", "--flatten",
-                                   "--as", "b/log", "--to", "/out"}),
-                 "pairs not moved"));
+  const Ran renamed = run(accounts.fs, {"surgery", "rename-bucket", "/db", "--bucket", "a",
+                                        "--flatten", "--as", "b/log", "--to", "/out"});
+  CHECK(renamed.code == tool::kFoundWrong);
+  CHECK(mentions(renamed, "pairs not moved"));
   const Pairs after = pairs_in(accounts.fs, "/out");
   CHECK(after.size() == before.size());
   Pairs others = before;
@@ -225,7 +226,7 @@ TEST_CASE(
   CHECK(refused > 0);
 }
 
-TEST_CASE("a bad freelist page keeps the last transaction, and a lost meta page is reported") {
+TEST_CASE("a bad freelist page keeps the last transaction") {
   SimFileSystem fs;
   store_file(fs, "/db", small_image(false));
   const Pairs all = pairs_in(fs, "/db");
@@ -241,9 +242,69 @@ TEST_CASE("a bad freelist page keeps the last transaction, and a lost meta page 
     CHECK(pairs_in(fs, "/out") == all);
     CHECK_MESSAGE(run(fs, {"check", "/out"}).code == 0, words[0]);
   }
+}
+
+TEST_CASE("no command succeeds on a file whose corrupt meta page may hide the last commit") {
+  SimFileSystem fs;
   store_file(fs, "/torn", without_page(small_image(false), 1));
-  CHECK(run(fs, {"compact", "/torn", "--in-place", "--discard-original"}).code == tool::kRefused);
-  CHECK(mentions(run(fs, {"compact", "/torn", "--in-place"}), "may not be the latest"));
+  for (const Words& words :
+       {Words{"compact", "/torn", "--in-place"}, Words{"compact", "/torn", "--dry-run"},
+        Words{"freelist", "convert", "/torn", "--to", "/out"},
+        Words{"freelist", "convert", "/torn", "--dry-run"}}) {
+    const Ran ran = run(fs, words);
+    CHECK_MESSAGE(ran.code == tool::kCorruptInput, ran.err);
+    CHECK(mentions(ran, "may not be the latest"));
+    CHECK(must(fs.list("/")) == Words{"torn"});
+  }
+  for (const char* command : {"dump", "top", "buckets"}) {
+    const Ran hidden = run(fs, {command, "/torn"});
+    const Ran selected = run(fs, {command, "/torn", "--state", "0"});
+    CHECK_MESSAGE(hidden.code == tool::kCorruptInput, hidden.err);
+    CHECK(mentions(hidden, "pass --state 0"));
+    CHECK(selected.code == 0);
+    CHECK(selected.out == hidden.out);
+  }
+  CHECK(
+      run(fs, {"surgery", "remove-bucket", "/torn", "--bucket", "inline", "--to", "/less"}).code ==
+      tool::kFoundWrong);
+  CHECK(run(fs, {"salvage", "/torn", "--to", "/out"}).code == tool::kFoundWrong);
+}
+
+TEST_CASE("a dry run rejects what the real run rejects, and neither names a temporary file") {
+  SimFileSystem fs;
+  std::string unordered = small_image(true);
+  for (std::size_t at = 0; (at = unordered.find("000035", at)) != std::string::npos;)
+    unordered[at] = '9';
+  store_file(fs, "/unordered", unordered);
+  store_file(fs, "/db", small_image(true));
+  store_file(fs, "/taken", "x");
+  std::vector<std::pair<Words, std::string>> lines = {
+      {{"compact", "/unordered", "--to", "/out"}, "bolt /unordered:"}};
+  for (const Words& command : {Words{"compact"}, Words{"salvage"}, Words{"freelist", "convert"},
+                               Words{"surgery", "rebuild-freelist"}}) {
+    for (const auto& [target, name] :
+         {std::pair{"/taken", "/taken"}, {"/db", "/db"}, {"/absent/out", "/absent"}}) {
+      Words words = command;
+      words.insert(words.end(), {"/db", "--to", target});
+      lines.emplace_back(words, name);
+    }
+    Words words = command;
+    words.insert(words.end(), {"/db", "--to", "/out", "--dry-run"});
+    CHECK(run(fs, words).code == 0);
+  }
+  for (auto& [words, name] : lines) {
+    const Ran real = run(fs, words);
+    words.emplace_back("--dry-run");
+    const Ran dry = run(fs, words);
+    INFO(real.err, dry.err);
+    CHECK(real.code > tool::kFoundWrong);
+    CHECK(dry.code == real.code);
+    for (const Ran& ran : {real, dry}) {
+      CHECK(ran.err.find(name) != std::string::npos);
+      CHECK_FALSE(mentions(ran, "boltctl-tmp"));
+    }
+  }
+  CHECK(must(fs.list("/")).size() == 3);
 }
 
 TEST_CASE("a file of another format is identified before any corruption is reported") {

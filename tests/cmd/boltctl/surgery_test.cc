@@ -61,8 +61,9 @@ TEST_CASE("boltctl surgery: elements taken out of a page are gone, all else is t
   for (std::uint64_t id = 2; id < image.view().page_limit; ++id) {
     const Ran ran = run(fs, {"surgery", "clear-elements", "/db", "--page", std::to_string(id),
                              "--first", "1", "--last", "3", "--to", "/cut", "--force"});
-    if (ran.code != 0) continue;
-    if (run(fs, {"check", "/cut"}).code != 0) continue;  // a branch: its children are lost
+    if (ran.code > tool::kFoundWrong) continue;
+    CHECK(run(fs, {"check", "/cut"}).code == ran.code);
+    if (ran.code != 0) continue;  // a branch: its children are lost
     const Pairs after = pairs_in(fs, "/cut");
     for (const auto& [key, value] : after) CHECK(before.at(key) == value);
     if (after.size() + 2 == before.size()) ++cut_leaves;
@@ -126,7 +127,7 @@ TEST_CASE("boltctl surgery: fields of a meta page are set, its others and the ot
     const Ran ran = run(fs, {"surgery", "update-meta", "/db", "--meta", std::to_string(slot),
                              "--root", "5", "--freelist-page", "6", "--high-water", "7", "--txid",
                              "99", "--to", "/cut", "--force"});
-    REQUIRE_MESSAGE(ran.code == 0, ran.err);
+    REQUIRE_MESSAGE(ran.code == tool::kFoundWrong, ran.err);  // These fields name no valid tree.
     const Image cut = must(Image::open(fs, "/cut", {}));
     CHECK(cut.slot() == static_cast<int>(slot));
     bolt::Meta want = *image.metas()[slot].meta;

@@ -5,6 +5,7 @@
 #include "truss/bolt/tree_walk.h"
 #include "truss/bolttool/typed_names.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/discard_file.h"
 
 // The old file's pairs go to a Builder page by page, in order. A checksum over them, taken from the
 // old file while copying, must come out of the new file too.
@@ -113,7 +114,8 @@ Result<CompactReport> compact(const Image& image, File& file, const std::string&
   // Checksums make reads slower, so other applications choose for themselves. A member always uses
   // them.
   const bool checksums = image.meta().root_checksum || is_db_of_etcd(image);
-  bolt::Builder builder(file, path,
+  // The builder names a file only when it rejects a key or a value, which come from the old file.
+  bolt::Builder builder(file, image.path(),
                         {.page_size = options.page_size == 0 ? page_size : options.page_size,
                          .fill = options.fill,
                          .store_freelist = options.store_freelist.value_or(stored),
@@ -127,6 +129,14 @@ Result<CompactReport> compact(const Image& image, File& file, const std::string&
   report.pairs = builder.pairs();
   if (options.verify) TRUSS_TRY(verify(file, path, meta, report, options.threads));
   return report;
+}
+
+Result<> check_compactable(const Image& image, const CompactOptions& options) {
+  CompactOptions unverified = options;
+  unverified.verify = false;
+  DiscardFile nowhere;
+  TRUSS_TRY(compact(image, nowhere, image.path(), unverified));
+  return {};
 }
 
 }  // namespace truss::bolttool

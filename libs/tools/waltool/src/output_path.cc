@@ -64,4 +64,13 @@ Result<> check_output_path(FileSystem& fs, const std::string& output,
   return {};
 }
 
+Error without_temporary(Error error, const std::string& temporary, const std::string& input,
+                        const std::string& output) {
+  const std::string& name = error.sys_errno != 0 ? output : input;
+  for (std::size_t at = error.message.find(temporary); at != std::string::npos;
+       at = error.message.find(temporary, at + name.size()))
+    error.message.replace(at, temporary.size(), name);
+  return error;
+}
+
 }  // namespace truss::waltool

@@ -29,4 +29,8 @@ struct CompactReport {
 Result<CompactReport> compact(const Image& image, File& file, const std::string& path,
                               const CompactOptions& options);
 
+/// Reads `image` as compact() does, but writes nothing. Errors: those of compact() for the old
+/// file.
+Result<> check_compactable(const Image& image, const CompactOptions& options);
+
 }  // namespace truss::bolttool

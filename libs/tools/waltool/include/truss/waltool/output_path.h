@@ -18,4 +18,9 @@ Result<> check_output_path(FileSystem& fs, const std::string& output,
                            const std::vector<std::string>& inputs = {},
                            const std::string& temporary_suffix = "");
 
+/// Replaces the name of the file `temporary` in `error` with a name that the user knows. That file
+/// has the data of `input` and becomes `output`, so only a failed system call concerns `output`.
+Error without_temporary(Error error, const std::string& temporary, const std::string& input,
+                        const std::string& output);
+
 }  // namespace truss::waltool
