@@ -44,6 +44,7 @@ Result<> LogSearch::poll(waltool::Follower& follower, const Visit& visit) {
     if (next > 1 && entry.index.value() > next) {
       warn("entries " + std::to_string(next) + " to " + std::to_string(entry.index.value() - 1) +
            " are not in the WAL, so the output lacks them");
+      missed_entries_ = true;
     }
     coverage_.add_entry(entry.index);
     return visit(entry);
@@ -55,13 +56,15 @@ Result<int> LogSearch::finish(bool found, raft::Index from) {
   if (!in_use_) walctl::warn(console_, waltool::ignored_segments(session_.files, where_));
   for (const std::string& warning : coverage_.warnings()) warn(warning);
   const std::uint64_t first = coverage_.first().value();
-  if (first > 1 && (!found || (from.value() > 0 && from.value() < first)))
+  const bool starts_late = from.value() > 0 && from.value() < first;
+  if (starts_late || (first > 1 && !found))
     warn("the entries before " + std::to_string(first) +
-         " are no longer in the WAL, so they were not searched");
+         " are no longer in the WAL, so they were not searched" +
+         (starts_late ? "; --from-index " + std::to_string(first) + " selects the rest" : ""));
   if (!found)
     warn("no match among the entries that were read, which end at index " +
          std::to_string(coverage_.last().value()));
-  if (coverage_.complete()) return tool::kFine;
+  if (coverage_.complete()) return starts_late || missed_entries_ ? tool::kFoundWrong : tool::kFine;
   console_.err << "next: " << session_.fsck_command(session_.asked) << "\n";
   return tool::kFoundWrong;
 }

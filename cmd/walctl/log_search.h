@@ -32,7 +32,8 @@ class LogSearch {
   Result<> poll(waltool::Follower& follower, const Visit& visit);
 
   /// Prints the warnings and returns the exit code. It also names the entries that were searched if
-  /// nothing was `found`, or if the WAL starts after the requested entry `from`.
+  /// nothing was `found`. The result is incomplete if the WAL starts after the requested entry
+  /// `from`.
   Result<int> finish(bool found = true, raft::Index from = {});
 
  private:
@@ -43,6 +44,7 @@ class LogSearch {
   tool::Console& console_;
   const bool in_use_;  // a process may be writing the WAL
   waltool::LogCoverage coverage_;
+  bool missed_entries_ = false;  // poll() has skipped entries that the WAL does not have
 };
 
 }  // namespace truss::walctl

@@ -7,6 +7,7 @@
 #include "truss/tool/unfinished.h"
 #include "truss/tool/values.h"
 #include "truss/waltool/backup_repair.h"
+#include "truss/waltool/losses.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"
 #include "truss/waltool/torn_write.h"
@@ -17,6 +18,7 @@ namespace {
 struct RepairOptions {
   std::string dir;
   std::string backup;
+  std::string v2_phase;
   bool dry_run = false;
   bool discard_lost = false;
 };
@@ -38,111 +40,151 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
   console.out << text << "\n";
 }
 
-/// Replaces a refusal with a repair that ends the WAL where a member would, and names the entries
-/// that this discards. Returns false if there is no such repair.
-bool plan_torn_discard(tool::Console& console, const waltool::Evidence& evidence,
-                       waltool::Judgement& judgement) {
-  const auto torn = waltool::discard_torn_write(evidence, judgement);
-  if (!torn) return false;
-  const auto kept = torn->repair.last.value();
-  const auto known = std::max(judgement.needed, evidence.entries.last()).value();
-  if (known > kept) {
-    warn(console, {"--discard-lost discards entries " + std::to_string(kept + 1) + " to " +
-                   std::to_string(known) + ", which may have been acknowledged"});
-  }
-  judgement = *torn;
-  return true;
-}
+/// Runs the steps of one `walctl repair`.
+struct Repairer {
+  using Steps = std::vector<std::string>;
 
-/// Checks the files again, runs any repair that they still need, and appends it to `steps`.
-Result<std::vector<std::string>> finish_repair(Session& session, const std::string& dir,
-                                               tool::Console& console,
-                                               std::vector<std::string> steps, bool discard_lost) {
-  const auto& env = session.environment;
-  TRUSS_ASSIGN(const auto where, session.locate(dir));
-  TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(dir, console));
-  auto rest = waltool::judge(repaired);
-  if (discard_lost) plan_torn_discard(console, repaired, rest);
-  if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
-  TRUSS_ASSIGN(const auto more,
-               waltool::repair(session.files, env.names, env.process, where, repaired, rest));
-  steps.insert(steps.end(), more.begin(), more.end());
-  return steps;
-}
-
-/// The member's repair can leave a directory that only Truss opens, so the usual repair follows it.
-Result<std::vector<std::string>> recover(Session& session, const std::string& dir,
-                                         tool::Console& console, const waltool::Evidence& evidence,
-                                         const waltool::Judgement& judgement, bool discard_lost) {
-  const auto& env = session.environment;
-  TRUSS_ASSIGN(const auto where, session.locate(dir));
-  auto steps = waltool::repair_steps(where, evidence, judgement);
-  const tool::InterruptGuard guard;
-  TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
-  for (const std::string& path : kept) steps.push_back("kept: " + path);
-  TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
-                                      discard_lost));
-  return finish_repair(session, dir, console, std::move(steps), discard_lost);
-}
-
-Result<std::vector<std::string>> carry_out(Session& session, const std::string& dir,
-                                           tool::Console& console,
-                                           const waltool::Evidence& evidence,
-                                           const waltool::Judgement& judgement, bool discard_lost) {
-  TRUSS_ASSIGN(const auto where, session.locate(dir));
-  const auto& env = session.environment;
-  auto steps =
-      judgement.repair.kind == waltool::RepairKind::kRecover
-          ? recover(session, dir, console, evidence, judgement, discard_lost)
-          : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
-  if (steps && judgement.repair.then_repairs_wal)
-    steps = finish_repair(session, dir, console, *steps, discard_lost);
-  if (!steps) return Unexpected(session.with_holder(steps.error(), where));
-  return steps;
-}
-
-/// Replaces a refusal with a repair that gives up the lost entries. Returns false if there is none.
-bool plan_discard(tool::Console& console, const waltool::Evidence& evidence,
-                  waltool::Judgement& judgement) {
-  // The member's own repair would leave the records after the cut in the WAL.
-  if (waltool::is_cut_without_database(evidence) && evidence.faults.front().resumed &&
-      plan_torn_discard(console, evidence, judgement))
-    return true;
-  if (waltool::may_discard_lost(evidence, judgement)) {
+  /// Replaces a refusal with a repair that gives up the lost entries, and counts those entries.
+  /// Returns false if there is no such repair.
+  Result<bool> plan_discard(const waltool::Evidence& evidence, waltool::Judgement& judgement) {
+    // The member's own repair would leave the records after the cut in the WAL.
+    if (waltool::is_cut_without_database(evidence) && evidence.faults.front().resumed) {
+      TRUSS_ASSIGN(const bool planned, plan_torn_discard(evidence, judgement));
+      if (planned) return true;
+    }
+    if (!waltool::may_discard_lost(evidence, judgement))
+      return plan_torn_discard(evidence, judgement);
+    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+    const auto forced = waltool::forecast_member(session.files, session.environment.process, where,
+                                                 evidence, {true, !options.v2_phase.empty()});
+    if (!forced) return false;
+    if (forced->outcome == waltool::Outcome::kRefuses)
+      return fail(Code::kFailedPrecondition, forced->detail);
+    TRUSS_TRY(count_discarded(evidence, judgement, forced->last_index));
     judgement.repair.kind = waltool::RepairKind::kRecover;
     return true;
   }
-  return plan_torn_discard(console, evidence, judgement);
-}
 
-/// Installs the backup as the database. The usual repair then makes the WAL start early enough.
-Result<int> repair_from_backup(Session& session, const RepairOptions& options,
-                               const datadir::DataDir& where, const waltool::Evidence& damaged,
-                               tool::Console& console) {
-  const auto& env = session.environment;
-  TRUSS_ASSIGN(const auto plan,
-               waltool::plan_backup_repair(session.files, env.process, where, damaged,
-                                           waltool::judge(damaged), options.backup));
-  warn(console, plan.warnings);
-  if (!damaged.faults.empty()) warn(console, plan.judgement.cannot_exclude);
-  std::vector<std::string> steps = {waltool::backup_step(plan)};
-  std::vector<std::string> rest;
-  if (!options.dry_run) {
+  /// Works like plan_discard(), for a repair that ends the WAL where a member would.
+  Result<bool> plan_torn_discard(const waltool::Evidence& evidence, waltool::Judgement& judgement) {
+    const auto torn = waltool::discard_torn_write(evidence, judgement);
+    if (!torn) return false;
+    TRUSS_TRY(count_discarded(evidence, judgement, torn->repair.last));
+    judgement = *torn;
+    return true;
+  }
+
+  Result<> count_discarded(const waltool::Evidence& evidence, const waltool::Judgement& judgement,
+                           raft::Index kept) {
+    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+    TRUSS_ASSIGN(const std::string count,
+                 waltool::describe_discarded(session.files, where, evidence, judgement, kept));
+    warn(console, {count});
+    return {};
+  }
+
+  /// Makes the checks that precede any change, so that a dry run makes them too.
+  Result<> check(const datadir::DataDir& where, const waltool::Evidence& evidence,
+                 const waltool::Judgement& judgement) {
+    const waltool::RepairPlan& plan = judgement.repair;
+    if (plan.kind == waltool::RepairKind::kNone) return {};
+    TRUSS_TRY(session.check_stopped(where));
+    // The member's own repair refuses to delete v2 keys, and a trim keeps them.
+    const bool rebuilds = plan.kind == waltool::RepairKind::kRebuild || plan.then_repairs_wal;
+    if (rebuilds && options.v2_phase.empty())
+      TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.base.index));
+    return waltool::check_repair(where, evidence, judgement);
+  }
+
+  /// Checks the files again, runs any repair that they still need, and appends it to `steps`.
+  Result<Steps> finish(Steps steps, bool discards) {
+    const auto& env = session.environment;
+    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+    TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(options.dir, console));
+    auto rest = waltool::judge(repaired);
+    if (discards) TRUSS_TRY(plan_torn_discard(repaired, rest));
+    if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
+    TRUSS_TRY(check(where, repaired, rest));
+    TRUSS_ASSIGN(const auto more,
+                 waltool::repair(session.files, env.names, env.process, where, repaired, rest));
+    steps.insert(steps.end(), more.begin(), more.end());
+    return steps;
+  }
+
+  /// The member's repair can leave a directory that only Truss opens, so the usual repair follows.
+  Result<Steps> recover(const waltool::Evidence& evidence, const waltool::Judgement& judgement,
+                        bool discards) {
+    const auto& env = session.environment;
+    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+    auto steps = waltool::repair_steps(where, evidence, judgement);
+    const tool::InterruptGuard guard;
+    TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
+    for (const std::string& path : kept) steps.push_back("kept: " + path);
+    TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
+                                        {discards, !options.v2_phase.empty()}));
+    return finish(std::move(steps), discards);
+  }
+
+  Result<Steps> carry_out(const waltool::Evidence& evidence, const waltool::Judgement& judgement,
+                          bool discards) {
+    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+    const auto& env = session.environment;
+    auto steps =
+        judgement.repair.kind == waltool::RepairKind::kRecover
+            ? recover(evidence, judgement, discards)
+            : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
+    if (steps && judgement.repair.then_repairs_wal) steps = finish(*steps, discards);
+    if (!steps) return Unexpected(session.with_holder(steps.error(), where));
+    return steps;
+  }
+
+  /// Prints the result of a repair. After a loss, it advises how to avoid the reuse of revisions.
+  int report(waltool::Verdict verdict, Steps steps, bool discards) {
+    const auto [notes, next] =
+        discards ? session.advise(options.dir, waltool::Finding::kDiscarded) : waltool::Advice();
+    steps.insert(steps.end(), notes.begin(), notes.end());
+    print(session, console, verdict, true, steps, next);
+    return tool::kFine;
+  }
+
+  /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
+  Result<int> from_backup(const datadir::DataDir& where, const waltool::Evidence& damaged) {
+    const auto& env = session.environment;
+    TRUSS_TRY(session.check_stopped(where));
+    TRUSS_ASSIGN(const auto plan,
+                 waltool::plan_backup_repair(session.files, env.process, where, damaged,
+                                             waltool::judge(damaged), options.backup));
+    TRUSS_ASSIGN(const std::string loss,
+                 waltool::check_missing_revisions(plan, options.discard_lost));
+    TRUSS_TRY(check(where, plan.evidence, plan.judgement));
+    if (!loss.empty()) warn(console, {loss});
+    warn(console, plan.warnings);
+    if (!damaged.faults.empty()) warn(console, plan.judgement.cannot_exclude);
+    Steps steps = {waltool::backup_step(plan)};
+    Steps rest;
+    if (options.dry_run) {
+      if (plan.judgement.repair.kind != waltool::RepairKind::kNone)
+        rest = waltool::repair_steps(plan.dir, plan.evidence, plan.judgement);
+      steps.insert(steps.end(), rest.begin(), rest.end());
+      print(session, console, plan.judgement.verdict, false, steps, "");
+      return tool::kFine;
+    }
     const auto kept = waltool::install_backup(session.files, env.names, plan);
     if (!kept) return Unexpected(session.with_holder(kept.error(), where));
     if (!kept->empty()) steps.push_back("kept: " + *kept);
     TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
     const auto judgement = waltool::judge(evidence);
     if (judgement.repair.kind != waltool::RepairKind::kNone) {
-      TRUSS_ASSIGN(rest, carry_out(session, options.dir, console, evidence, judgement, false));
+      TRUSS_ASSIGN(rest, carry_out(evidence, judgement, false));
     }
-  } else if (plan.judgement.repair.kind != waltool::RepairKind::kNone) {
-    rest = waltool::repair_steps(plan.dir, plan.evidence, plan.judgement);
+    steps.insert(steps.end(), rest.begin(), rest.end());
+    return report(plan.judgement.verdict, std::move(steps), !loss.empty());
   }
-  steps.insert(steps.end(), rest.begin(), rest.end());
-  print(session, console, plan.judgement.verdict, !options.dry_run, steps, "");
-  return tool::kFine;
-}
+
+  Session& session;
+  const RepairOptions& options;
+  tool::Console& console;
+};
 
 /// The advice for a missing WAL would replace a directory that holds lost writes.
 Result<datadir::DataDir> locate_for_repair(Session& session, const std::string& dir) {
@@ -154,16 +196,18 @@ Result<datadir::DataDir> locate_for_repair(Session& session, const std::string& 
 }
 
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
-  if (!options.backup.empty() && options.discard_lost)
-    return fail(Code::kInvalidArgument, "--backup and --discard-lost cannot be combined");
   TRUSS_ASSIGN(const auto where, locate_for_repair(session, options.dir));
   TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
   TRUSS_TRY(waltool::check_no_lost_commit(evidence));
-  if (!options.backup.empty())
-    return repair_from_backup(session, options, where, evidence, console);
+  Repairer repairer{session, options, console};
+  if (!options.backup.empty()) return repairer.from_backup(where, evidence);
   auto judgement = waltool::judge(evidence);
-  const bool discards = options.discard_lost && plan_discard(console, evidence, judgement);
+  bool discards = false;
+  if (options.discard_lost) {
+    TRUSS_ASSIGN(discards, repairer.plan_discard(evidence, judgement));
+  }
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
+  if (!refused) TRUSS_TRY(repairer.check(where, evidence, judgement));
   // The repaired or restored files no longer show what was in doubt.
   if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
   if (judgement.verdict != waltool::Verdict::kClean && !evidence.examination.unchecked.empty())
@@ -174,23 +218,23 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
     auto [notes, next] = session.advise(options.dir, evidence, judgement);
     steps.insert(steps.end(), notes.begin(), notes.end());
     if (discards) next += " --discard-lost";
+    if (!refused && !next.empty() && !options.v2_phase.empty())
+      next += " --v2-deprecation=" + options.v2_phase;
     print(session, console, judgement.verdict, false, steps, next);
     return refused ? tool::kRefused : tool::kFine;
   }
-  TRUSS_ASSIGN(auto steps, carry_out(session, options.dir, console, evidence, judgement, discards));
+  TRUSS_ASSIGN(auto steps, repairer.carry_out(evidence, judgement, discards));
   if (evidence.is_wal_only()) warn(console, session.advise(options.dir, evidence, judgement).notes);
-  const auto [notes, next] =
-      discards ? session.advise(options.dir, waltool::Finding::kDiscarded) : waltool::Advice();
-  steps.insert(steps.end(), notes.begin(), notes.end());
-  print(session, console, judgement.verdict, true, steps, next);
-  return tool::kFine;
+  return repairer.report(judgement.verdict, std::move(steps), discards);
 }
 
 }  // namespace
 
 void add_repair(tool::Command& root, Session& session) {
   auto options = std::make_shared<RepairOptions>();
-  root.command("repair", "repair a data directory, if the repair loses no committed data")
+  tool::Command& command =
+      root.command("repair", "repair a data directory, if the repair loses no committed data");
+  command
       .describe(
           "Stop the member first. If only the end of the WAL is corrupt, repair copies the last "
           "segment and then truncates it. If the corruption is earlier in the WAL, or etcd cannot "
@@ -208,10 +252,12 @@ void add_repair(tool::Command& root, Session& session) {
               "from the WAL; a snapshot that does not continue into the WAL is rejected",
               &options->backup, tool::Hint::kFile)
       .flag("--discard-lost",
-            "on a member without peers, give up the first lost WAL entry and all later ones; this "
+            "on a member without peers, give up the first lost WAL entry and all later ones, or "
+            "with --backup, the revisions that the backup lacks; this "
             "loses acknowledged writes",
-            &options->discard_lost)
-      .example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")
+            &options->discard_lost);
+  add_v2_option(command, &options->v2_phase);
+  command.example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")
       .example("Recover a lost database from a backup and the WAL:",
                "walctl repair --backup backup.db /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {

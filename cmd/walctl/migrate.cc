@@ -65,6 +65,7 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
   }
   const bool of_3_4 = plan.from_minor == 4;
   const bool needed = plan.from_minor != plan.to_minor && !of_3_4;
+  if (options.dry_run && (needed || !drift.empty())) TRUSS_TRY(session.check_stopped(where));
   if (needed && !options.dry_run) {
     const auto done = waltool::migrate(session.files, session.environment.process, where, plan);
     if (!done) return Unexpected(session.with_holder(done.error(), where));

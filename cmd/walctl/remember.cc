@@ -7,11 +7,13 @@
 #include "session.h"
 #include "truss/cluster/initial_cluster.h"
 #include "truss/cluster/member.h"
-#include "truss/cluster/revision_bump.h"
+#include "truss/cluster/recovery_rule.h"
 #include "truss/common/url.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/values.h"
+#include "truss/waltool/losses.h"
+#include "truss/waltool/revision_options.h"
 
 namespace truss::walctl {
 namespace {
@@ -24,21 +26,10 @@ struct RememberOptions {
   std::string name;
   std::string token;
   std::string undo;
-  std::uint64_t bump_revision = 0;
-  bool mark_compacted = false;
+  std::string v2_phase;
+  cluster::RevisionFlags revisions;
   bool dry_run = false;
 };
-
-/// What the new ids are made from: the same for copies of one directory, and for nothing else, so
-/// that members made of different ones refuse each other.
-std::string token_of(const std::string& given, const waltool::Evidence& evidence,
-                     const waltool::RememberPlan& plan) {
-  const wal::Identity& was = *evidence.identity;
-  return (given.empty() ? "remembered" : given) + "-" + cluster::id_text(was.cluster_id) + "-" +
-         cluster::id_text(was.node_id.value()) + "-" + std::to_string(plan.base.index.value()) +
-         "-" + cluster::id_text(evidence.segments.back().end_crc) +
-         (plan.bump_revision > 0 ? "+" + std::to_string(plan.bump_revision) : "");
-}
 
 Result<> check_url(const std::string& url) {
   const UrlParts parts = split_url(url);
@@ -78,8 +69,8 @@ Result<NewCluster> cluster_of(const RememberOptions& options, const std::string&
 
 void print(Session& session, tool::Console& console, const NewCluster& cluster,
            const waltool::RememberPlan& plan, bool done, const std::vector<std::string>& steps) {
-  if (plan.bump_revision == 0)
-    console.err << "walctl: " << cluster::revision_reuse_warning() << "\n";
+  if (plan.bump_revision > 0)
+    console.err << "walctl: " << cluster::revision_bump_notice(plan.bump_revision) << "\n";
   if (!session.json()) {
     print_steps(console, session.format(), steps);
     return;
@@ -134,20 +125,25 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
       session.advise(options.dir, waltool::Finding::kResetRequested).add_to(error);
     return Unexpected(std::move(error));
   }
-  TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));
+  TRUSS_ASSIGN(const std::uint64_t bump, cluster::recovery_bump(options.revisions));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+  TRUSS_TRY(session.check_stopped(where));
   TRUSS_ASSIGN(auto evidence, session.examine_for_edit(options.dir, console));
   evidence.lost_commit.clear();  // A new cluster is how an operator keeps the lost writes.
-  TRUSS_ASSIGN(const auto plan,
-               waltool::plan_remember(evidence, waltool::judge(evidence), options.bump_revision));
-  TRUSS_ASSIGN(const NewCluster cluster,
-               cluster_of(options, token_of(options.token, evidence, plan)));
+  TRUSS_ASSIGN(const auto plan, waltool::plan_remember(evidence, waltool::judge(evidence), bump));
+  if (options.v2_phase.empty())
+    TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.last));
+  TRUSS_ASSIGN(const std::string content, waltool::content_id(session.files, where, evidence));
+  TRUSS_ASSIGN(
+      const NewCluster cluster,
+      cluster_of(options, cluster::recovery_token(options.token, {content, std::to_string(bump)})));
+  const auto& env = session.environment;
   if (options.dry_run) {
+    TRUSS_TRY(waltool::check_remember(session.files, env.names, where, evidence, cluster));
     print(session, console, cluster, plan, false,
           waltool::remember_steps(where, evidence, plan, cluster));
     return tool::kFine;
   }
-  const auto& env = session.environment;
   const auto steps =
       waltool::remember(session.files, env.names, env.process, where, evidence, plan, cluster);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
@@ -159,8 +155,10 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
 
 void add_remember(tool::Command& root, Session& session) {
   auto options = std::make_shared<RememberOptions>();
-  root.command("reset-members",
-               "start a new cluster from a stopped member's data, to recover from quorum loss")
+  tool::Command& command =
+      root.command("reset-members",
+                   "start a new cluster from a stopped member's data, to recover from quorum loss");
+  command
       .describe(
           "Use this command when a cluster has permanently lost its quorum. Choose the directory "
           "that walctl "
@@ -176,6 +174,9 @@ void add_remember(tool::Command& root, Session& session) {
           "new one. Only copies of the same directory get the same cluster ID. Members created "
           "from different directories reject each other. If that happens, start only one member, "
           "and add the others with empty data directories by using etcdctl member add.")
+      .describe(
+          "The command raises the revision and marks all earlier revisions as compacted, so that "
+          "clients reload their data. That needs disk space for a copy of the database.")
       .describe(
           "The old WAL is kept next to the new one. Until a member starts, you can revert the "
           "change with "
@@ -193,16 +194,10 @@ void add_remember(tool::Command& root, Session& session) {
       .option("--cluster-token", "TEXT",
               "token used to generate the IDs of the new cluster and its members; use the same "
               "token for every member",
-              &options->token)
-      .option(
-          "--bump-revision", "N",
-          "raise the revision by N, so that new writes do not reuse the revisions of lost "
-          "writes; use the same N for every member. Needs disk space for a copy of the database",
-          &options->bump_revision)
-      .flag("--mark-compacted",
-            "mark all earlier revisions as compacted, so that watch clients reload their data; use "
-            "together with --bump-revision",
-            &options->mark_compacted)
+              &options->token);
+  waltool::add_revision_options(command, options->revisions);
+  add_v2_option(command, &options->v2_phase);
+  command
       .option("--undo", "FILE",
               "revert the membership change made by an earlier `walctl reset-members`; FILE is the "
               "member/remember.undo file in the data directory",
@@ -213,16 +208,15 @@ void add_remember(tool::Command& root, Session& session) {
             &options->dry_run)
       .comma_list("--initial-cluster")
       .ignores_with(
-          "--initial-cluster,--name,--initial-cluster-token,--bump-revision,--mark-compacted",
+          "--initial-cluster,--name,--initial-cluster-token,--bump-revision,--mark-compacted,"
+          "--keep-revisions,--v2-deprecation",
           "--undo")
       .example("Recover as a single-member cluster:",
-               "walctl reset-members --initial-cluster s1=http://10.0.0.1:2380 /var/lib/etcd/s1 "
-               "--bump-revision "
-               "1000000000 --mark-compacted")
+               "walctl reset-members --initial-cluster s1=http://10.0.0.1:2380 /var/lib/etcd/s1")
       .example("Make this copy the second of three members:",
                "walctl reset-members --initial-cluster "
                "s1=http://a:2380,s2=http://b:2380,s3=http://c:2380 "
-               "--name s2 /var/lib/etcd/s2 --bump-revision 1000000000 --mark-compacted")
+               "--name s2 /var/lib/etcd/s2")
       .example("Undo the change before any member has started:",
                "walctl reset-members --undo /var/lib/etcd/s1/member/remember.undo /var/lib/etcd/s1")
       .run([&session, options](tool::Console& console) {

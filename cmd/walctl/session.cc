@@ -120,12 +120,26 @@ bool Session::report_lock_holder(const datadir::DataDir& where, tool::Console& c
   return !holder.empty();
 }
 
+Result<> Session::check_stopped(const datadir::DataDir& where) {
+  if (holder_of(files, where.wal).empty()) return {};
+  return Unexpected(with_holder({Code::kUnavailable, where.wal + ": in use"}, where));
+}
+
 Error Session::with_holder(Error error, const datadir::DataDir& where) {
   if (error.code != Code::kUnavailable) return error;
   const std::string locked = locked_file_of(files, where.wal);
   error.message += tool::held_by(locked);
   tool::add_suggestion(error, tool::suggest_stop(locked));
   return error;
+}
+
+void add_v2_option(tool::Command& command, std::string* phase) {
+  command
+      .choice("--v2-deprecation", "PHASE",
+              "permit the deletion of the keys, users and roles of etcd's v2 API; without this "
+              "flag, the command refuses to delete them",
+              phase, {"write-only-drop-data", "write-only-skip-check"})
+      .advanced("--v2-deprecation");
 }
 
 tool::Table release_table(const waltool::Evidence& evidence) {

@@ -58,6 +58,9 @@ struct Session : tool::Session {
   /// If a process has locked the WAL, names it on standard error, because it may be writing, and
   /// returns true.
   bool report_lock_holder(const datadir::DataDir& where, tool::Console& console);
+  /// Fails with kUnavailable if a process has locked the WAL. A dry run calls it instead of taking
+  /// the lock, which could keep a member from starting.
+  Result<> check_stopped(const datadir::DataDir& where);
   /// If `error` reports a locked WAL, adds the process that holds the lock. Returns the error.
   Error with_holder(Error error, const datadir::DataDir& where);
 };
@@ -71,6 +74,10 @@ void add_repair(tool::Command& root, Session& session);
 void add_survey(tool::Command& root, Session& session);
 void add_remember(tool::Command& root, Session& session);
 void add_migrate(tool::Command& root, Session& session);
+
+/// Adds the flag --v2-deprecation, with which the operator gives up the v2 keys, as for a member.
+/// `*phase` stays empty without the flag.
+void add_v2_option(tool::Command& command, std::string* phase);
 
 /// Returns the result of waltool::starts_by_release() as a table.
 tool::Table release_table(const waltool::Evidence& evidence);

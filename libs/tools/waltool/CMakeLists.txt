@@ -46,6 +46,7 @@ truss_library(waltool
     src/situation.cc
     src/unread_input.cc
     src/log_coverage.cc
+    src/losses.cc
     src/readable_requests.cc
     src/input_kind.cc
     src/judgement_text.cc

@@ -216,6 +216,18 @@ TEST_CASE("commands: those that only look name the process that has the log, and
   }
 }
 
+TEST_CASE("a dry run fails on a directory in use, unless the real run would change nothing") {
+  const std::string dir = test_support::unpacked("single.tar.xz") + "/s1.etcd";
+  PosixFileSystem files;
+  const auto segment =
+      files.open(dir + "/member/wal/0000000000000000-0000000000000000.wal", {.write = true});
+  REQUIRE((*segment)->try_lock(LockKind::kOfd, true));
+  const Run dry = run({"reset-members", "-n", "--initial-cluster", "a=http://a:1", dir});
+  CHECK(dry.code == 5);
+  CHECK(dry.err.find("in use, held by process") != std::string::npos);
+  CHECK(run({"repair", "-n", dir}).code == 0);
+}
+
 TEST_CASE("dump: a program decodes each entry") {
   const std::string dir = test_support::unpacked("single.tar.xz") + "/s1.etcd";
   const std::string decoder =
@@ -337,5 +349,6 @@ TEST_CASE("reset-members: what it is given is checked, and a dry run changes not
   const Document plan = parsed(dry.out);
   CHECK_FALSE(plan["done"].GetBool());
   CHECK(plan["members"].Size() == 2);
+  CHECK(plan["bumpRevision"].GetUint64() == 1'000'000'000);
   CHECK(state_of(dir) == before);
 }

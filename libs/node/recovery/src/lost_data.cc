@@ -60,7 +60,7 @@ std::string last_copy_advice(const Settings& config) {
          "reset-members --initial-cluster " +
          join_words(members, ",") +
          (config.wal_dir.empty() ? "" : " --wal-dir " + shell_word(config.wal_dir)) + " " +
-         shell_word(config.data_dir) + " " + cluster::kRevisionBumpFlags +
+         shell_word(config.data_dir) +
          "`, and start the member without --force-new-cluster (see "
          "docs/guides/disaster-recovery.md)";
 }

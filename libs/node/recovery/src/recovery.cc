@@ -119,9 +119,9 @@ class Rehearsal {
     out_ = {outcome, out_.cases, std::move(detail), {}, out_.opens};
   }
   void record_result(const WalRepair& repair) {
-    out_.last_index = repair.kept_end().index;
     if (repair.has_lost())
       conclude(repair.gives_up() ? kStartsIncomplete : kNeedsPeers, repair.lost_text());
+    out_.last_index = repair.kept_end().index;
   }
 
   const Settings& config_;

@@ -8,6 +8,7 @@
 #include "truss/common/visible_text.h"
 #include "truss/tool/next.h"
 #include "truss/tool/program_names.h"
+#include "truss/waltool/replica_dir.h"
 
 namespace truss::waltool {
 namespace {
@@ -108,6 +109,7 @@ class Adviser {
         }
         return new_cluster(reset_members());
       case Finding::kDiscarded:
+        return after_discard();
       case Finding::kResetRequested:
         return new_cluster(reset_members());
     }
@@ -224,6 +226,14 @@ class Adviser {
           "prints the commands that make it rejoin them");
     }
     return new_cluster(salvage());
+  }
+
+  /// New writes must not reuse the revisions of the discarded ones. `walctl reset-members` needs a
+  /// database, so without one, only a start can raise the revision.
+  std::string after_discard() {
+    if (s_.applied > raft::Index()) return new_cluster(reset_members());
+    note("so that no revision is reused, " + forced_start());
+    return {};
   }
 
   std::string after_salvage() {
@@ -359,11 +369,10 @@ class Adviser {
       words.insert(words.end(), {"--name", own_name(), "--initial-cluster", own_cluster(),
                                  "--initial-advertise-peer-urls", join_words(own_urls_, ",")});
     }
-    return command_line(cluster::with_revision_bump(std::move(words)));
+    return command_line(words);
   }
   std::string reset_members() const {
-    return walctl({"reset-members", "--initial-cluster", own_cluster()}) + " " +
-           cluster::kRevisionBumpFlags;
+    return walctl({"reset-members", "--initial-cluster", own_cluster()});
   }
   std::string salvage() const {
     Words words = {"boltctl", "salvage", s_.has_wal ? s_.dir : s_.db, "--to", s_.salvaged};

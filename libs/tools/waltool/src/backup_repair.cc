@@ -13,6 +13,7 @@
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/member_start.h"
+#include "truss/waltool/output_path.h"
 #include "truss/waltool/refill.h"
 #include "truss/waltool/repair.h"
 #include "truss/waltool/value_check.h"
@@ -162,14 +163,7 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
     return reject_backup(backup, why);
   TRUSS_ASSIGN(const std::string missing, find_missing_effect(files, plan.dir, with, *oldest));
   if (!missing.empty()) return reject_backup(backup, "it comes from another history: " + missing);
-  TRUSS_ASSIGN(const auto gaps, find_hidden_gaps(files, plan.dir, evidence.db));
-  if (!gaps.empty()) {
-    plan.warnings.push_back(backup +
-                            ": revisions missing above the member's last known compaction: " +
-                            revision_ranges_text(gaps) +
-                            "; if this file comes from a salvage, the keys that those revisions "
-                            "changed stay missing or outdated");
-  }
+  TRUSS_ASSIGN(plan.missing, find_hidden_gaps(files, plan.dir, evidence.db));
   if (!image.hashed && with.examination.lacks_checksums) {
     plan.warnings.push_back(backup +
                             ": this file has neither a hash nor checksums, so a corrupt value "
@@ -183,6 +177,25 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
                             "another cluster with the same member IDs would be accepted too");
   }
   return plan;
+}
+
+Result<std::string> check_missing_revisions(const BackupPlan& plan, bool accepted) {
+  if (plan.missing.empty()) return std::string();
+  std::int64_t count = 0;
+  for (const auto& [first, last] : plan.missing) count += last - first + 1;
+  const std::string finding =
+      plan.backup + ": revisions missing above the member's last known compaction: " +
+      revision_ranges_text(plan.missing) + "; the keys that they changed stay missing or outdated";
+  if (known_members(plan.evidence, plan.judgement.former_members).other_voters() > 0) {
+    return fail(Code::kFailedPrecondition,
+                finding +
+                    ", so this member would differ from its peers. Use a complete backup, or "
+                    "replace the member");
+  }
+  if (!accepted)
+    return fail(Code::kFailedPrecondition,
+                finding + ". Use a complete backup, or accept that loss with --discard-lost");
+  return finding + " (revisions that --discard-lost gives up: " + std::to_string(count) + ")";
 }
 
 std::string backup_step(const BackupPlan& plan) {
@@ -214,7 +227,7 @@ Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const Bac
   };
   if (const Result<> copied = copy(); !copied) {
     (void)fs.remove(temporary);
-    return Unexpected(copied.error());
+    return Unexpected(without_temporary(copied.error(), temporary, plan.backup, dir.db));
   }
   const tool::InterruptGuard guard;
   std::string kept;

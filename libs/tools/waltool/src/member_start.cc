@@ -33,10 +33,12 @@ const OutcomeWords& words_for(Outcome outcome) {
 
 /// Returns the settings of a member that uses `where`. Returns nullopt unless the snapshot
 /// directory is the `member/snap` of some data directory.
-std::optional<recovery::Settings> config_of(const DataDir& where) {
+std::optional<recovery::Settings> config_of(const DataDir& where, const AcceptedLosses& accepted) {
   recovery::Settings config;
   config.wal_dir = where.wal;
   config.map_populate = false;
+  config.force_new_cluster = accepted.entries;
+  config.drop_v2_keys = accepted.v2_keys;
   config.data_dir = data_dir_of(where.member);
   return config.data_dir.empty() ? std::nullopt : std::optional(config);
 }
@@ -69,8 +71,8 @@ void assume_initial_cluster(const KnownMembers& members, recovery::Settings& con
 }  // namespace
 
 MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& where,
-                            const Evidence& evidence) {
-  auto config = config_of(where);
+                            const Evidence& evidence, const AcceptedLosses& accepted) {
+  auto config = config_of(where, accepted);
   if (!config || evidence.other_programs || evidence.is_wal_only() ||
       evidence.examination.doubt == Examination::Doubt::kKeptChanging ||
       (!evidence.segments.empty() && !tool::held_by(evidence.segments.back().path).empty())) {
@@ -113,9 +115,9 @@ MemberStart require_writable(const DataDir& where, const Evidence& evidence,
 }
 
 Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
-                          const DataDir& where, const Evidence& evidence, bool discard_lost) {
-  recovery::Settings config = config_of(where).value();
-  config.force_new_cluster = discard_lost;
+                          const DataDir& where, const Evidence& evidence,
+                          const AcceptedLosses& accepted) {
+  const recovery::Settings config = config_of(where, accepted).value();
   const DataDir paths = config.dir();
   if (where.snap.empty()) {
     TRUSS_TRY(make_dirs(fs, paths.snap));

@@ -7,16 +7,21 @@
 #include "number.h"
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/recovery_rule.h"
 #include "truss/common/check.h"
+#include "truss/common/crc32c.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/common/rename_over.h"
+#include "truss/schema/buckets.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/tool/unlocked_files.h"
+#include "truss/waltool/output_path.h"
 #include "truss/waltool/repair.h"
 #include "undo_file.h"
 
@@ -31,8 +36,7 @@ Result<std::int64_t> write_bumped_db(FileSystem& fs, Process& process, const Dat
                                      const Evidence& evidence, const RememberPlan& plan,
                                      const std::string& path) {
   const IndexRange unapplied{raft::Index(evidence.db->meta.consistent_index + 1), plan.last};
-  if (const Result<> copied = copy_and_sync(fs, dir.db, path); !copied)
-    return fail("--bump-revision needs a copy of the database", copied.error());
+  TRUSS_TRY(copy_and_sync(fs, dir.db, path));
   ThreadRuntime runtime;
   NullLogger logger;
   const apply::OfflineDatabase db{runtime, fs, process, logger, path};
@@ -244,7 +248,6 @@ struct Work {
     undo.replaced_snap = exists(fs, snap_path(dir, plan.base));
     TRUSS_ASSIGN(undo.members, db_members_in(*db));
     TRUSS_ASSIGN(const schema::Membership old, membership_in(*db));
-    TRUSS_TRY(check_new(undo.was, cluster, old));
     const tool::Unfinished unfinished(new_db_path(dir));
     std::optional<NewDb> new_db;
     if (plan.bump_revision > 0) {
@@ -402,6 +405,36 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
   return plan;
 }
 
+Result<std::string> content_id(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
+  // Directories that were restored from different snapshots can have equal WALs.
+  tool::UnlockedFiles files(fs);
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(files, dir.db, {.read_only = true, .low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  TRUSS_ASSIGN(auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  std::uint32_t crc = 0;
+  if (keys) {
+    bolt::Cursor cursor = keys->cursor();
+    TRUSS_ASSIGN(auto record, cursor.first());
+    while (record) {
+      crc = crc32c(record->value, crc32c(record->key, crc));
+      TRUSS_ASSIGN(record, cursor.next());
+    }
+  }
+  const wal::Identity& was = evidence.identity.value();
+  return hex_id(was.cluster_id) + "-" + hex_id(was.node_id.value()) + "-" +
+         std::to_string(evidence.db->meta.consistent_index) + "-" +
+         hex_id(evidence.segments.back().end_crc) + "-" + hex_id(crc);
+}
+
+Result<> check_remember(FileSystem& fs, tool::Names& names, const DataDir& dir,
+                        const Evidence& evidence, const NewCluster& cluster) {
+  TRUSS_CHECK(evidence.identity && evidence.db, "a plan was made of this evidence");
+  TRUSS_TRY(check_no_pending_undo(fs, dir));
+  TRUSS_TRY(check_new(*evidence.identity, cluster, evidence.db->membership));
+  return names.check_exchangeable(dir.wal);
+}
+
 std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
                                         const RememberPlan& plan, const NewCluster& cluster) {
   std::vector<std::string> out;
@@ -414,8 +447,7 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
     out.push_back("members of the old cluster " + hex_id(evidence.identity->cluster_id) +
                   " cannot communicate with the new cluster");
   if (plan.bump_revision > 0)
-    out.push_back("apply all WAL entries to a copy of the database, raise its revision by " +
-                  std::to_string(plan.bump_revision) + ", and mark it as compacted");
+    out.emplace_back("apply all WAL entries to a copy of the database, and raise its revision");
   out.push_back("write " + dir.remember_undo());
   out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
                 number(plan.last) + "), and keep the old WAL as " + dir.wal + ".remembered.N");
@@ -432,13 +464,14 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
 Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Process& process,
                                           const DataDir& dir, const Evidence& evidence,
                                           const RememberPlan& plan, const NewCluster& cluster) {
-  TRUSS_CHECK(evidence.identity.has_value(), "a plan was made of this evidence");
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  TRUSS_TRY(check_no_pending_undo(fs, dir));
+  TRUSS_TRY(check_remember(fs, names, dir, evidence, cluster));
   const auto results = Work{fs, names, process, dir, evidence, plan, cluster}.run();
   if (!results) {
     (void)remove_new_db(fs, dir);
-    return Unexpected(results.error());
+    Error error = without_temporary(results.error(), new_db_path(dir), dir.db, dir.db);
+    if (plan.bump_revision > 0) error = cluster::with_keep_revisions_advice(std::move(error));
+    return Unexpected(std::move(error));
   }
   auto steps = remember_steps(dir, evidence, plan, cluster);
   steps.insert(steps.end(), results->begin(), results->end());

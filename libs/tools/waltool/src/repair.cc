@@ -58,9 +58,6 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
     if (snap.readable && snap.mark == plan.base) conf = snap.conf_state;
   if (plan.new_snapshot) {
     const auto membership = apply::stored_membership(evidence.db.value_or(schema::Summary()));
-    if (membership.members.empty())
-      return fail(Code::kFailedPrecondition,
-                  dir.db + ": cannot create a .snap file because the database lists no members");
     // An unusable file may have the name of the new one.
     if (const std::string path = join_path(dir.snap, snap::snap_file_name(plan.base));
         exists(fs, path)) {
@@ -216,6 +213,14 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
   return out;
 }
 
+Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgement& judgement) {
+  if (judgement.repair.kind != RepairKind::kRebuild || !judgement.repair.new_snapshot ||
+      !apply::stored_membership(evidence.db.value_or(schema::Summary())).members.empty())
+    return {};
+  return fail(Code::kFailedPrecondition,
+              dir.db + ": cannot create a .snap file because the database lists no members");
+}
+
 Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Process& process,
                                         const DataDir& dir, const Evidence& evidence,
                                         const Judgement& judgement) {
@@ -224,6 +229,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
   if (plan.kind == RepairKind::kNone) return steps;
   if (plan.kind == RepairKind::kRefused || plan.kind == RepairKind::kRecover)
     return fail(Code::kFailedPrecondition, dir.wal + ": " + steps.front());
+  TRUSS_TRY(check_repair(dir, evidence, judgement));
   TRUSS_ASSIGN(LogLock lock, LogLock::take(fs, dir));
   const tool::InterruptGuard steps_of_it;
   std::string kept;

@@ -173,6 +173,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
     s.oldest_backup = oldest_usable_backup(*e, judgement);
   }
   s.database = state_of_database(*e);
+  s.applied = raft::Index(e->db ? e->db->meta.consistent_index : 0);
   if (auto result = read_db(fs, salvaged);
       result && (!e->db || e->db->membership.members.empty())) {
     e->db = *std::move(result);

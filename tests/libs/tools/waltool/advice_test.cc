@@ -50,7 +50,7 @@ TEST_CASE("advice: no situation splits a cluster, renames a member, or ends with
     REQUIRE_FALSE(has(advice.text(), "secret"));
     const bool bootstraps = has(next, "restore /") || has(next, "reset-members");
     if (bootstraps || has(next, "--discard-lost")) REQUIRE(s->members.is_single_member());
-    if (bootstraps) REQUIRE((has(next, "m1=https://m1:1") && has(next, "--bump-revision")));
+    if (bootstraps) REQUIRE((has(next, "m1=https://m1:1") && !has(next, "--keep-revisions")));
     if (has(advice.text(), "restore nothing"))
       REQUIRE_FALSE(has(advice.text(), "\nafter the restore"));
     if (has(next, "walctl") && s->finding != Finding::kWrongWalDir &&
@@ -74,6 +74,16 @@ TEST_CASE(
   CHECK(advice.next.empty());
   REQUIRE(advice.notes.size() == 1);
   CHECK(has(advice.notes.front(), "`walctl reset-members "));
+}
+
+TEST_CASE("advice: after a discard, only a start can raise the revision of a missing database") {
+  Situation s{.finding = Finding::kDiscarded, .dir = "/d"};
+  s.members.self = numbered(1);
+  s.members.has_list = true;
+  CHECK(advise(s).next.empty());
+  CHECK(has(advise(s).text(), "--force-new-cluster --bump-revision"));
+  s.applied = Index(5);
+  CHECK(advise(s).next.starts_with("walctl reset-members "));
 }
 
 TEST_CASE("known members: each source alone reveals a peer that an unreadable entry has added") {

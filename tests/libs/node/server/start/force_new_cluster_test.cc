@@ -179,8 +179,7 @@ TEST_CASE(
   REQUIRE_FALSE(cluster.start(removed));
   const std::string error = cluster.error(removed);
   const std::string command = "`walctl reset-members --initial-cluster " + removed + "=" +
-                              PeerCluster::url(removed) +
-                              " /data --bump-revision 1000000000 --mark-compacted`";
+                              PeerCluster::url(removed) + " /data`";
   CHECK_MESSAGE(error.find(command) != std::string::npos, error);
   CHECK_MESSAGE(error.find("do not delete /data") != std::string::npos, error);
   CHECK_MESSAGE(error.find("docs/guides/disaster-recovery.md") != std::string::npos, error);

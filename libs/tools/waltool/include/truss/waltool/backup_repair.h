@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "truss/common/process.h"
+#include "truss/schema/history.h"
 #include "truss/tool/names.h"
 #include "truss/waltool/judge.h"
 
@@ -24,6 +25,8 @@ struct BackupPlan {
   DataDir dir{};
   Evidence evidence{};
   Judgement judgement{};  ///< its repair must follow install_backup()
+  /// The revisions that the backup lacks, as an incomplete salvage does, and that stay lost.
+  std::vector<schema::RevisionRange> missing{};
   std::vector<std::string> warnings{};
 };
 
@@ -34,6 +37,11 @@ struct BackupPlan {
 Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const DataDir& dir,
                                       const Evidence& evidence, const Judgement& judgement,
                                       const std::string& backup);
+
+/// Checks that the backup lacks no revision, unless the operator has `accepted` that loss on a
+/// member without other voters. Returns a line that counts an accepted loss, or an empty string.
+/// *Errors:* kFailedPrecondition.
+Result<std::string> check_missing_revisions(const BackupPlan& plan, bool accepted);
 
 /// Describes install_backup() in one line.
 std::string backup_step(const BackupPlan& plan);

@@ -5,6 +5,7 @@
 
 #include "truss/tool/names.h"
 #include "truss/waltool/judge.h"
+#include "truss/waltool/losses.h"
 
 /// Runs the member's own recovery code on a directory, so that walctl and the member agree.
 namespace truss::waltool {
@@ -13,9 +14,10 @@ namespace truss::waltool {
 /// files are not laid out as a data directory.
 using MemberStart = std::optional<recovery::StartForecast>;
 
-/// Takes no lock and writes nothing. `evidence` may come from gather_without_wal().
+/// Takes no lock and writes nothing. `evidence` may come from gather_without_wal(). With `accepted`
+/// losses, it forecasts repair_as_member().
 MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& where,
-                            const Evidence& evidence);
+                            const Evidence& evidence, const AcceptedLosses& accepted = {});
 
 /// Returns the forecast with its detail text adjusted to `judgement`. The member's recovery code
 /// knows neither the corruption that only walctl finds, nor walctl's repairs. The result is only
@@ -28,10 +30,11 @@ MemberStart require_writable(const DataDir& where, const Evidence& evidence,
                              const MemberStart& member);
 
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
-/// Invariant: the plan is RepairKind::kRecover, or `discard_lost` is set and may_discard_lost()
+/// Invariant: the plan is RepairKind::kRecover, or `accepted.entries` is set and may_discard_lost()
 /// holds. Errors: those of recovery::repair_data_dir().
 Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
-                          const DataDir& where, const Evidence& evidence, bool discard_lost);
+                          const DataDir& where, const Evidence& evidence,
+                          const AcceptedLosses& accepted);
 
 /// Whether the only obstacle to a start is that the only voter has lost entries.
 bool may_discard_lost(const Evidence& evidence, const Judgement& judgement);

@@ -45,6 +45,14 @@ struct RememberPlan {
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement,
                                    std::uint64_t bump_revision = 0);
 
+/// Returns a text that is equal for all copies of one directory, and differs for other data. It
+/// reads all keys, without a lock. *Errors:* kCorruption; I/O.
+Result<std::string> content_id(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
+
+/// Makes the checks with which remember() begins, without a lock. *Errors:* those of remember().
+Result<> check_remember(FileSystem& fs, tool::Names& names, const DataDir& dir,
+                        const Evidence& evidence, const NewCluster& cluster);
+
 /// What remember() does or would do, a line each.
 std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
                                         const RememberPlan& plan, const NewCluster& cluster);

@@ -90,6 +90,9 @@ Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& nam
 std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& evidence,
                                       const Judgement& judgement);
 
+/// Makes the checks with which repair() begins. *Errors:* kFailedPrecondition.
+Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgement& judgement);
+
 /// Mends a log as its verdict allows: cuts the damaged end off, or writes a new log of what is
 /// good. The old segments stay, under other names. Returns what was done.
 /// *Errors:* kFailedPrecondition if the plan refuses; kUnavailable if a member holds the log; I/O.
