@@ -22,10 +22,10 @@ namespace {
 constexpr Duration kPatience = std::chrono::milliseconds(300);
 /// etcd waits this long for running requests, with its default election timeout.
 constexpr Duration kDrainLimit = std::chrono::seconds(7);
-constexpr Duration kFullDiskCheck = std::chrono::milliseconds(200);
+constexpr Duration kEarlyOpenCheck = std::chrono::milliseconds(200);
 
 /// A unix socket that the member does not advertise is no client's alternative to another member.
-/// It stays open for the operator while the member turns clients away.
+/// It stays open for the operator while the member turns clients away, unless its data differs.
 bool is_private_socket(const std::string& url, const std::vector<std::string>& advertised) {
   return url.starts_with("unix") && std::ranges::find(advertised, url) == advertised.end();
 }
@@ -161,7 +161,7 @@ Result<std::unique_ptr<Member>> Member::start(Options options, bool restarted, I
   member->server->on_ready([m = member.get()] { m->prepare(); });
   // A member that has lost data must not even serve maintenance requests, such as a snapshot.
   if (!exists(member->files, member->options.server.dir().lost_data())) {
-    member->open_client_port_if_full();
+    member->open_client_port_early();
   }
   return member;
 }
@@ -347,18 +347,20 @@ void Member::prepare() {
   });
 }
 
-/// A member with a full disk cannot catch up, so it may not become ready for a long time. Its
-/// clients must be turned away meanwhile, and its health checks need a response.
-void Member::open_client_port_if_full() {
+/// A member with a full disk cannot catch up, so it may not become ready for a long time. Neither
+/// may one whose data differs, because it cannot lead. Its clients must be turned away meanwhile,
+/// and its health checks need a response.
+void Member::open_client_port_early() {
   const std::lock_guard lock(client_port_mutex);
   if (client_port_settled) return;
-  if (server->serving_state() == server::ServingState::kNotServing &&
-      server->maintenance().status().disk_space == server::DiskSpace::kFull) {
+  const server::Status status = server->maintenance().status();
+  if (status.serving.state == server::ServingState::kNotServing &&
+      (status.disk_space == server::DiskSpace::kFull || server::is_isolated(status.serving))) {
     client_port_settled = true;
     return client_listeners->start();
   }
-  peer_thread.post_at(runtime.clock().now() + kFullDiskCheck,
-                      [this] { open_client_port_if_full(); });
+  peer_thread.post_at(runtime.clock().now() + kEarlyOpenCheck,
+                      [this] { open_client_port_early(); });
 }
 
 void Member::serve() {

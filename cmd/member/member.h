@@ -104,7 +104,7 @@ struct Member {
   /// Does what comes before the first client.
   void prepare();
   void serve();
-  void open_client_port_if_full();
+  void open_client_port_early();
   void log_doors();
   void start_watchdog(Watchdog::Probe probe);
 };

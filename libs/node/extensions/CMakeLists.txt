@@ -2,6 +2,7 @@ truss_library(extensions
   SOURCES
     src/commit_check.cc
     src/database.cc
+    src/divergence.cc
     src/lease_times.cc
     src/lost_commit.cc
     src/lost_entries.cc

@@ -27,6 +27,7 @@ truss_library(server
     src/space/space_reclaimer.cc
     src/upkeep/corruption_monitor.cc
     src/upkeep/divergence_monitor.cc
+    src/upkeep/divergence_response.cc
     src/upkeep/lease_clock.cc
     src/upkeep/publisher.cc
     src/upkeep/purger.cc
@@ -68,6 +69,8 @@ truss_library(server
     src/consensus/replication/wal_thread.cc
     src/divergence/corruption.cc
     src/divergence/divergence.cc
+    src/divergence/isolation.cc
+    src/divergence/majority.cc
     src/health/health.cc
     src/health/health_policy.cc
     src/members/newcomer_check.cc

@@ -21,6 +21,10 @@ bool has_snapshot_at(Host* host, raft::SnapshotMark entry) {
   return host->has_file(join_path(host->config.dir().snap, snap::snap_file_name(entry)));
 }
 
+bool has_stopped(Host* host) {
+  return has_proof(host) || host->has_file(host->config.dir().divergent());
+}
+
 bool reports_different_keys(const Host* host) {
   return host->server() != nullptr &&
          !host->server()->maintenance().counters().diverging_keys.empty();
@@ -59,7 +63,7 @@ void RollbackCheck::run() {
   };
   const bool serves = serves_during_return(*holder, others);
   Trace& trace = cluster_.trace;
-  if (std::ranges::any_of(others, has_proof)) {
+  if (std::ranges::any_of(others, has_stopped)) {
     trace.fail(kRollbackCheck, "a member of the majority has stopped");
   } else if (!serves) {
     trace.fail(kRollbackCheck, "the majority does not serve");

@@ -105,6 +105,17 @@ void Trace::fail(std::string_view check, const std::string& what) {
   note("check", "FAILED " + failure_);
 }
 
+namespace {
+
+/// Whether the message is that of an isolated member, of its leader, or of a CORRUPT alarm.
+bool reports_different_data(std::string_view message) {
+  return message.find("data differs from that of an identical majority") !=
+             std::string_view::npos ||
+         message.find("raising the CORRUPT alarm") != std::string_view::npos;
+}
+
+}  // namespace
+
 void TraceLogger::write(LogLevel level, std::string_view message, std::span<const LogField> fields,
                         LogCaller by) {
   for (const RareState& state : kRareStates) {
@@ -115,6 +126,9 @@ void TraceLogger::write(LogLevel level, std::string_view message, std::span<cons
   if (message.starts_with("the cluster has lost writes") ||
       message.starts_with("ignoring a leader")) {
     trace_.fail("false alarm", member_ + " reports lost writes");
+  }
+  if (reports_different_data(message)) {
+    trace_.fail("false alarm", member_ + " reports that " + std::string(message));
   }
   const bool retries = message == "cannot repair the database yet; retrying";
   if (message == "repaired the database" || message == "started the server") {

@@ -130,6 +130,7 @@ void Api::install(net::Server& net) {
 void Api::follow_serving_state(net::Server& net) {
   server::Server& member = impl_->services.context.server;
   const auto admission = std::make_shared<ClientAdmission>(impl_->services, net);
+  admission->on_state(member.serving_state());
   member.on_ready([admission] { admission->on_ready(); });
   member.on_serving_changed(
       [admission](server::ServingState state) { admission->on_state(state); });

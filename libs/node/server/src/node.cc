@@ -125,6 +125,11 @@ bool is_blank(const Opened& opened) {
          std::all_of(opened.entries.begin() + 1, opened.entries.end(), is_startup_entry);
 }
 
+/// Whether a bootstrap, a join or a restore has written the log, and no leader has continued it.
+bool has_new_log(const Opened& opened) {
+  return opened.fresh || (opened.hard_state.term <= kBootstrapTerm && !opened.loss);
+}
+
 /// Whether the log starts at a bootstrap entry, and the store has more revisions than the later
 /// entries can have written.
 bool has_restored_keys(const Opened& opened, std::int64_t revision) {
@@ -214,6 +219,9 @@ Result<> Node::open() {
   const auto load = [this](const Opened& directory) { return load_storage(directory); };
   TRUSS_ASSIGN(Opened opened,
                open_data_dir(configured_, inquiry, env_, *wal_allocator_, peer_rpc_, load));
+  isolation_.reset(
+      new Isolation({*member_, peer_rpc_, *apply_executor_, *state_.backend, *state_.store}));
+  TRUSS_TRY(isolation_->start(configured_.force_new_cluster || has_new_log(opened)));
   TRUSS_TRY(record_force_flag(configured_, env_.files));
   member_->membership_log.start(opened.fresh, opened.membership.members, opened.fetched);
   log_checkpoint(opened, env_.logger);
@@ -393,9 +401,10 @@ void Node::make_requests() {
 }
 
 void Node::make_upkeep() {
-  upkeep_.reset(new Upkeep({*member_, *upkeep_executor_, *maintenance_executor_, waiters_, *raft_,
-                            *proposer_, *leases_, *downgrades_, *maintenance_, *slots_, *snapshots_,
-                            *state_.lessor, *state_.backend, *state_.store, published_}));
+  upkeep_.reset(
+      new Upkeep({*member_, *upkeep_executor_, *maintenance_executor_, waiters_, *raft_, *proposer_,
+                  *leases_, *downgrades_, *maintenance_, *slots_, *isolation_, *snapshots_,
+                  *state_.lessor, *state_.backend, *state_.store, published_}));
 }
 
 void Node::watch_space() {
@@ -407,7 +416,7 @@ void Node::watch_space() {
 }
 
 void Node::watch_corruption() {
-  donor_.attach(*state_.backend, *state_.store);
+  donor_.attach(*state_.backend, *state_.store, member_->health);
   online_repair_.reset(
       new OnlineRepair({*member_, peer_rpc_, *state_.backend, *state_.store,
                         [this](Task paused) { apply_->pause_for_repair(std::move(paused)); },

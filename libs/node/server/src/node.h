@@ -8,6 +8,7 @@
 
 #include "apply/apply_loop.h"
 #include "consensus/replication/commit_gate.h"
+#include "divergence/isolation.h"
 #include "repair/database_donor.h"
 #include "repair/online_repair.h"
 #include "serve/downgrade_requests.h"
@@ -106,6 +107,7 @@ class Node final : public Server {
   std::unique_ptr<Removal> removal_;
 
   AppliedState state_;
+  std::unique_ptr<Isolation> isolation_;
   std::unique_ptr<mvcc::CheckpointWriter> checkpoint_writer_;
 
   std::unique_ptr<WalThread> wal_;
@@ -125,7 +127,7 @@ class Node final : public Server {
   std::unique_ptr<ServingMonitor> serving_;
   std::unique_ptr<SpaceMonitor> space_;  ///< null: not wanted
   std::unique_ptr<ApplyLoop> apply_;
-  DatabaseDonor donor_{peer_rpc_, env_, configured_.dir().db};
+  DatabaseDonor donor_{peer_rpc_, env_, configured_.dir()};
   std::unique_ptr<OnlineRepair> online_repair_;
 
   std::mutex stop_mutex_;  // one stop at a time

@@ -16,6 +16,7 @@ struct FaultWords {
 
 /// In the order of `Fault`.
 constexpr std::array<FaultWords, kFaults.size()> kFaultWords = {{
+    {"divergence", "data that differs from the majority"},
     {"deleted_wal", "deleted WAL"},
     {"corruption", "corrupt data"},
     {"recovery", "recovery from lost or corrupt data"},
@@ -29,6 +30,12 @@ constexpr std::array<FaultWords, kFaults.size()> kFaultWords = {{
 
 const FaultWords& words_of(Fault fault) { return kFaultWords.at(static_cast<std::size_t>(fault)); }
 
+bool is_failing(const ServingStatus& status, Fault fault) {
+  return std::ranges::any_of(status.faults, [fault](const ActiveFault& active) {
+    return active.fault == fault && active.condition == Condition::kFailing;
+  });
+}
+
 }  // namespace
 
 std::string_view fault_name(Fault fault) { return words_of(fault).name; }
@@ -39,11 +46,10 @@ bool is_merely_late(const ServingStatus& status) {
   });
 }
 
+bool is_isolated(const ServingStatus& status) { return is_failing(status, Fault::kDivergence); }
+
 bool is_unhealthy(const ServingStatus& status) {
-  return status.state == ServingState::kNotServing ||
-         std::ranges::any_of(status.faults, [](const ActiveFault& active) {
-           return active.fault == Fault::kDeletedWal && active.condition == Condition::kFailing;
-         });
+  return status.state == ServingState::kNotServing || is_failing(status, Fault::kDeletedWal);
 }
 
 std::string_view state_name(ServingState state) {

@@ -69,10 +69,18 @@ WebRequests web_requests(Protocols served, bool secure) {
   return secure ? WebRequests::kAll : WebRequests::kOfRoutes;
 }
 
+/// The properties of a connection for which a DrainPolicy may spare it.
+struct DrainExemptions {
+  bool on_loopback = false;
+  bool keeps_clients = false;
+};
+
 std::shared_ptr<const DrainPolicy> unless_spared(
-    const std::shared_ptr<const DrainPolicy>& drain_policy, bool on_loopback) {
-  return drain_policy != nullptr && drain_policy->spares_loopback && on_loopback ? nullptr
-                                                                                 : drain_policy;
+    const std::shared_ptr<const DrainPolicy>& drain_policy, DrainExemptions connection) {
+  if (drain_policy == nullptr) return nullptr;
+  const bool is_spared = (connection.on_loopback && drain_policy->spares_loopback) ||
+                         (connection.keeps_clients && !drain_policy->covers_all_ports);
+  return is_spared ? nullptr : drain_policy;
 }
 
 /// A connection that its host had no memory for. It is served all the same, so that health checks
@@ -89,12 +97,11 @@ struct Worker {
       : own(std::make_unique<IoThread>(name, clock, turns)), thread(*own) {}
   explicit Worker(IoThread& shared) : thread(shared) {}
   absl::flat_hash_set<std::shared_ptr<Connection>> connections;  ///< net thread only
-  /// Net thread only. The value says whether DrainPolicy::spares_loopback applies.
-  absl::flat_hash_map<Connection*, bool> drainable;
-  std::shared_ptr<const DrainPolicy> drain_policy;  ///< net thread only
-  std::vector<Provisional> provisional;             ///< net thread only; the oldest is first
-  bool is_limit_due = false;      ///< net thread only; limit_provisional() is queued
-  std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
+  absl::flat_hash_map<Connection*, DrainExemptions> drainable;   ///< net thread only
+  std::shared_ptr<const DrainPolicy> drain_policy;               ///< net thread only
+  std::vector<Provisional> provisional;  ///< net thread only; the oldest is first
+  bool is_limit_due = false;             ///< net thread only; limit_provisional() is queued
+  std::unique_ptr<IoThread> own;         ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
   const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
 };
@@ -249,7 +256,7 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   }
   if (options.unsent_kernel_bytes > 0) limit_unsent(*socket, options.unsent_kernel_bytes);
   const std::string peer = peer_name(*socket);
-  const bool on_loopback = on_network && is_on_loopback(*socket);
+  const DrainExemptions exemptions{on_network && is_on_loopback(*socket), port->keeps_clients};
   if (port->tls) guard(hooks, port, peer);
   hooks.choose = [this, &worker, protocols = port->protocols, peer](
                      ByteView start, const ByteStream& with, SessionOwner& owner) {
@@ -267,10 +274,8 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   };
   connection->set_hooks(std::move(hooks));
   worker.connections.insert(connection);
-  if (!port->keeps_clients) {
-    worker.drainable.emplace(connection.get(), on_loopback);
-    connection->set_drain_policy(unless_spared(worker.drain_policy, on_loopback));
-  }
+  worker.drainable.emplace(connection.get(), exemptions);
+  connection->set_drain_policy(unless_spared(worker.drain_policy, exemptions));
   connection->start(nullptr);
   const std::size_t bytes = kIdleConnectionBytes + (port->tls ? kTlsConnectionBytes : 0);
   if (memory->try_grow_to(bytes)) return;
@@ -356,8 +361,8 @@ void Server::Impl::spread_drain_policy() {
   for (const auto& worker : workers) {
     worker->thread.post([&one = *worker, current = drain_policy] {
       one.drain_policy = current;
-      for (const auto& [connection, on_loopback] : one.drainable) {
-        connection->set_drain_policy(unless_spared(current, on_loopback));
+      for (const auto& [connection, exemptions] : one.drainable) {
+        connection->set_drain_policy(unless_spared(current, exemptions));
       }
     });
   }

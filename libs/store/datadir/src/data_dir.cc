@@ -47,7 +47,7 @@ bool DataDir::is_marker(std::string_view name) {
   return name.starts_with(names.lost_data()) || name == names.lost_commit() ||
          name == names.wal_location() || name == names.authoritative() ||
          name == names.rejoin_as_voter() || name == names.rejoin_as_learner() ||
-         name == names.remember_undo() || name == names.forced();
+         name == names.remember_undo() || name == names.forced() || name == names.divergent();
 }
 
 DataDir find(FileSystem& fs, const std::string& path) {

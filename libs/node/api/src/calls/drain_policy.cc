@@ -1,5 +1,6 @@
 // A member that cannot serve because of a local fault drains its clients: it turns their API calls
-// away, so that they use another member. Maintenance calls are exempt.
+// away, so that they use another member. Maintenance calls are exempt, except for a snapshot of
+// data that differs from the majority's.
 
 #include "calls/drain_policy.h"
 
@@ -19,6 +20,10 @@ bool advertises_loopback(const server::Config& config) {
     return host == "localhost" || host.starts_with("127.") || host == "::1" || host == "::" ||
            host == "0.0.0.0" || host.empty();
   });
+}
+
+bool is_snapshot_path(std::string_view path) {
+  return path == "/etcdserverpb.Maintenance/Snapshot" || path.ends_with("/maintenance/snapshot");
 }
 
 }  // namespace
@@ -43,8 +48,10 @@ net::DrainPolicy make_drain_policy(const Context& context) {
       status.faults.empty() ? "catching up" : describe(server::ActiveFault{status.faults[0].fault});
   // A "late" member has only delays as faults; see is_merely_late().
   const bool late = server::is_merely_late(status);
+  const bool isolated = server::is_isolated(status);
   // Renewals need neither the disk nor the log, so a late member keeps its clients' leases alive.
-  const auto covers = [late](std::string_view path) {
+  const auto covers = [late, isolated](std::string_view path) {
+    if (isolated && is_snapshot_path(path)) return true;
     return is_drained_path(path) && !(late && path == "/etcdserverpb.Lease/LeaseKeepAlive");
   };
   return {.covers = covers,
@@ -54,7 +61,8 @@ net::DrainPolicy make_drain_policy(const Context& context) {
           .grace = context.server.config().election_timeout / 2,
           // A client on the loopback interface has no other member to use, so a late response is
           // better than none.
-          .spares_loopback = late && !advertises_loopback(context.server.config())};
+          .spares_loopback = late && !advertises_loopback(context.server.config()),
+          .covers_all_ports = isolated};
 }
 
 }  // namespace truss::api

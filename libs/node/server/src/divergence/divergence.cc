@@ -48,10 +48,14 @@ std::map<SlotKeyName, StoredChanges> changes_by_key(const std::vector<MemberKeys
 }
 
 std::optional<StoredChange> majority_change(const StoredChanges& changes,
-                                            std::size_t cluster_size) {
+                                            const std::vector<MemberKeys>& members,
+                                            std::size_t voters) {
   for (const StoredChange& change : changes) {
-    const auto same = std::count(changes.begin(), changes.end(), change);
-    if (2 * static_cast<std::size_t>(same) > cluster_size) return change;
+    std::size_t same = 0;
+    for (std::size_t i = 0; i < members.size(); ++i) {
+      if (members[i].is_voter && changes[i] == change) ++same;
+    }
+    if (2 * same > voters) return change;
   }
   return std::nullopt;
 }
@@ -80,7 +84,7 @@ std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& membe
 }
 
 std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
-                                         std::size_t cluster_size) {
+                                         std::size_t voters) {
   // The first revision and the name of each differing key, by the member that is wrong. Keys
   // without a majority are listed under kNoNode.
   std::map<raft::NodeId, std::vector<std::pair<std::int64_t, std::string>>> found;
@@ -88,7 +92,7 @@ std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
     const bool all_agree = std::equal(changes.begin() + 1, changes.end(), changes.begin());
     if (all_agree) continue;
     const std::pair<std::int64_t, std::string> key = {first_change(changes), name.first};
-    const auto majority = majority_change(changes, cluster_size);
+    const auto majority = majority_change(changes, members, voters);
     if (!majority) found[raft::kNoNode].push_back(key);
     for (std::size_t i = 0; majority && i < members.size(); ++i) {
       if (changes[i] == *majority) continue;

@@ -7,8 +7,9 @@
 #include "truss/cluster/slots.h"
 #include "truss/raft/types.h"
 
-/// Finds the keys on which members differ at one revision. For each key, the majority decides which
-/// members are wrong. A slot is one of the fixed groups into which keys are hashed.
+/// Finds the keys on which members differ at one revision. For each key, the majority of the voters
+/// decides which members the log names. A slot is one of the fixed groups into which keys are
+/// hashed.
 namespace truss::server {
 
 struct MemberSlots {
@@ -21,6 +22,7 @@ std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& membe
 struct MemberKeys {
   raft::NodeId member;
   cluster::SlotKeys found;  ///< every member reports the same slots
+  bool is_voter = true;
 };
 /// The keys on which one member differs from the majority: missing, extra or with another value.
 struct Divergence {
@@ -28,8 +30,8 @@ struct Divergence {
   std::vector<std::string> keys;  ///< the first bytes of each key, earliest change first
 };
 /// Compares the members' keys and returns the differences, grouped by the member that is wrong.
-/// \param cluster_size  the number of members; more than half of them must agree on a key
+/// \param voters  the number of voters in the cluster; more than half of them must agree on a key
 std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
-                                         std::size_t cluster_size);
+                                         std::size_t voters);
 
 }  // namespace truss::server

@@ -93,6 +93,13 @@ void Health::record_lost_commit() {
   report(Fault::kRecovery, Condition::kFailing, {.detail = "the leader lacks committed entries"});
 }
 
+void Health::set_isolated(bool isolated) {
+  isolated_ = isolated;
+  if (!isolated) return clear(Fault::kDivergence);
+  report(Fault::kDivergence, Condition::kFailing,
+         {.detail = "replace this member; see docs/guides/repair.md"});
+}
+
 void Health::record_disk_alarm(bool active) {
   const std::lock_guard lock(mutex_);
   if (!disk_alarm_.exchange(active) && active && worsened_) worsened_();

@@ -35,6 +35,10 @@ class Health {
   /// clients away until it exits, whatever the state of its peers.
   void record_lost_commit();
   bool holds_lost_commit() const { return lost_commit_; }
+  /// Records whether the member's data is proved to differ from the majority's. Meanwhile, the
+  /// member turns all clients away, does not lead and donates no data, whatever its peers' state.
+  void set_isolated(bool isolated);
+  bool is_isolated() const { return isolated_; }
   /// Records whether an automatic NOSPACE alarm is active, which even a healthy member can clear.
   void record_disk_alarm(bool active);
 
@@ -49,7 +53,8 @@ class Health {
   /// Whether the log already names a fault, so that single slow requests need not be logged.
   bool explains_delays() const { return state() != ServingState::kServing; }
 
-  // The remaining methods are for ServingMonitor.
+  // The remaining methods are for ServingMonitor. The start of an isolated member sets the state
+  // too.
 
   /// Runs `worsened` whenever a fault or an alarm begins, or a fault gets worse. It must only post.
   void on_worsened(std::function<void()> worsened);
@@ -85,6 +90,7 @@ class Health {
   std::atomic<bool> ready_{false};
   std::atomic<bool> disk_alarm_{false};
   std::atomic<bool> lost_commit_{false};
+  std::atomic<bool> isolated_{false};
 
   mutable std::mutex mutex_;  // guards the rest
   std::array<Record, kFaults.size()> records_{};

@@ -59,8 +59,9 @@ bool is_better_off(const HealthInputs& inputs, const PeerHealth& peer) {
 
 HealthDecision::Leadership decide_leadership(const HealthInputs& inputs) {
   // These faults are certainly local. The other delays may move with the leadership.
-  const bool unable = inputs.has(Fault::kDeletedWal) || inputs.has(Fault::kCorruption) ||
-                      inputs.has(Fault::kRecovery) || inputs.has(Fault::kDiskFull) ||
+  const bool unable = inputs.has(Fault::kDivergence) || inputs.has(Fault::kDeletedWal) ||
+                      inputs.has(Fault::kCorruption) || inputs.has(Fault::kRecovery) ||
+                      inputs.has(Fault::kDiskFull) ||
                       inputs.of(Fault::kSlowWal) == Condition::kFailing;
   // A link that is merely slow is as slow from its other end, so it is no reason to hand over.
   const bool slow = inputs.has(Fault::kSlowWal) || inputs.has(Fault::kSlowDatabase) ||

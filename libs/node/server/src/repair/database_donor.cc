@@ -30,23 +30,27 @@ Result<RecordChunk> read_checksums(DatabaseView& view, RecordQuery query) {
 
 }  // namespace
 
-DatabaseDonor::DatabaseDonor(PeerRpcService& peer_rpc, const Environment& environment,
-                             std::string path)
+DatabaseDonor::DatabaseDonor(PeerRpcService& peer_rpc, const Environment& environment, DataDir dir)
     : executor_(peer_rpc.executor()),
       files_(environment.files),
       clock_(environment.runtime.clock()),
-      path_(std::move(path)) {
+      dir_(std::move(dir)) {
   peer_rpc.handle(kDatabaseExtension, [this](const std::string& body, PeerRpcService::Reply reply) {
     serve(body, std::move(reply));
   });
 }
 
-void DatabaseDonor::attach(mvcc::Backend& backend, const mvcc::Store& store) {
-  executor_.post([this, &backend, &store] {
+void DatabaseDonor::attach(mvcc::Backend& backend, const mvcc::Store& store, const Health& health) {
+  executor_.post([this, &backend, &store, &health] {
     backend_ = &backend;
     store_ = &store;
+    health_ = &health;
     while (!pins_.empty()) release(pins_.begin()->first);
   });
+}
+
+bool DatabaseDonor::is_isolated() const {
+  return health_ != nullptr ? health_->is_isolated() : exists(files_, dir_.divergent());
 }
 
 void DatabaseDonor::serve(const std::string& body, PeerRpcService::Reply reply) {
@@ -54,6 +58,7 @@ void DatabaseDonor::serve(const std::string& body, PeerRpcService::Reply reply) 
   if (!request) return reply(Unexpected(request.error()));
   std::shared_ptr<DatabaseView> pinned = release(request->requester);
   if (request->kind == DatabaseRequest::Kind::kRelease) return reply(encode(DatabaseResponse()));
+  if (is_isolated()) return reply(respond(*request, nullptr));
   if (request->kind == DatabaseRequest::Kind::kRead && pinned) {
     return reply(respond(*request, std::move(pinned)));
   }
@@ -64,7 +69,7 @@ void DatabaseDonor::serve(const std::string& body, PeerRpcService::Reply reply) 
 
 void DatabaseDonor::open_view(absl::AnyInvocable<void(std::shared_ptr<DatabaseView>)> done) {
   if (backend_ == nullptr) {
-    const auto views = DatabaseView::of_file(files_, path_);
+    const auto views = DatabaseView::of_file(files_, dir_.db);
     return done(views.empty() ? nullptr : views.front());
   }
   DatabaseView::pin(*backend_, *store_, executor_,

@@ -47,6 +47,9 @@ void Snapshots::send(std::vector<raft::Message> messages) {
 }
 
 Result<> Snapshots::send(raft::Message& message) {
+  if (member_.health.is_isolated()) {
+    return fail(Code::kFailedPrecondition, "this member's data differs from the majority's");
+  }
   TRUSS_ASSIGN(auto image, FileSnapshotReader::open(p_.backend));
   TRUSS_ASSIGN(const std::uint64_t index, image->consistent_index());
   const raft::SnapshotMetadata& meta = message.snapshot.metadata;

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-#include "truss/apply/log_request.h"
+#include "upkeep/corrupt_alarm.h"
 
 /// There are two independent checks:
 /// - check_data() hashes this member's data, asks the peers for their hashes at that revision,
@@ -114,10 +114,7 @@ void CorruptionMonitor::compare_compaction(const mvcc::HashKv& own,
 
 /// Up to level 3.5, the alarm names no member.
 void CorruptionMonitor::raise_alarm(raft::NodeId member) {
-  const raft::NodeId blamed = member_.level < CompatLevel::k36 ? raft::kNoNode : member;
-  const std::string body =
-      encode_body(AlarmRequest{AlarmAction::kActivate, {blamed, AlarmType::kCorrupt}});
-  proposer_.propose(Op::kAlarm, body, [](const Result<ApplyResponse>&) {});
+  propose_corrupt_alarm(proposer_, member_.level < CompatLevel::k36 ? raft::kNoNode : member);
 }
 
 }  // namespace truss::server

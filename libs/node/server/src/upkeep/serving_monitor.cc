@@ -99,10 +99,10 @@ void ServingMonitor::review(bool caught_up) {
   HealthInputs facts = health_.facts();
   facts.caught_up = caught_up;
   facts.read_wait = now - unserved_since_.value_or(now);
-  const bool away =
-      health_.holds_lost_commit() || confirm(decide_health(facts).clients, facts.turns_away, now);
+  const bool away = health_.holds_lost_commit() || health_.is_isolated() ||
+                    confirm(decide_health(facts).clients, facts.turns_away, now);
   const auto present = before.faults.empty() ? ServingState::kServing : ServingState::kDegraded;
-  change_to(away ? ServingState::kNotServing : present, is_merely_late(before));
+  change_to(away ? ServingState::kNotServing : present, before);
   log_faults(before.faults, now);
   log_change(before.state, fails_requests(facts));
 }
@@ -135,8 +135,9 @@ void ServingMonitor::check_progress() {
   });
 }
 
-void ServingMonitor::change_to(ServingState state, bool merely_late) {
-  const bool cause_changed = std::exchange(merely_late_, merely_late) != merely_late;
+void ServingMonitor::change_to(ServingState state, const ServingStatus& causes) {
+  const std::pair kind{is_merely_late(causes), is_isolated(causes)};
+  const bool cause_changed = std::exchange(kind_of_cause_, kind) != kind;
   if (state == health_.state()) {
     if (cause_changed && state == ServingState::kNotServing && changed_) changed_(state);
     return;

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "state/this_member.h"
@@ -24,7 +25,7 @@ class ServingMonitor {
   ServingMonitor& operator=(const ServingMonitor&) = delete;
 
   /// Runs `changed` with the current state, and then with each new state. While the member is not
-  /// serving, it also runs whenever is_merely_late() changes.
+  /// serving, it also runs whenever is_merely_late() or is_isolated() changes.
   void on_change(std::function<void(ServingState)> changed);
 
  private:
@@ -35,7 +36,7 @@ class ServingMonitor {
   void review(bool caught_up = false);
   bool confirm(const HealthDecision::Clients& verdict, bool away, MonoTime now);
   void check_progress();
-  void change_to(ServingState state, bool merely_late);
+  void change_to(ServingState state, const ServingStatus& causes);
   void log_faults(const std::vector<ActiveFault>& faults, MonoTime now);
   void log_change(ServingState before, bool failing);
 
@@ -51,7 +52,8 @@ class ServingMonitor {
   std::optional<MonoTime> change_since_;      ///< since when the policy has asked for a change
   std::optional<MonoTime> unserved_since_;    ///< since when check_progress() has tried in vain
   bool reading_ = false;                      ///< a read of check_progress() is in flight
-  bool merely_late_ = true;                   ///< is_merely_late() at the last review
+  /// is_merely_late() and is_isolated() at the last review.
+  std::pair<bool, bool> kind_of_cause_{true, false};
 };
 
 }  // namespace truss::server

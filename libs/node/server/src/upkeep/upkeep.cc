@@ -34,7 +34,8 @@ Upkeep::Upkeep(Dependencies dependencies)
       executor_(dependencies.executor),
       publisher_(member_, executor_, p_.proposer, [this] { published(); }),
       versions_(member_, executor_, p_.proposer, p_.downgrades),
-      divergence_(member_, executor_, p_.slots, p_.store),
+      divergence_(member_, executor_, p_.slots, p_.store, p_.isolation,
+                  {member_, p_.isolation, p_.proposer, p_.maintenance}),
       corruption_(member_, executor_, p_.proposer, p_.maintenance, p_.store, divergence_),
       lease_clock_({member_, executor_, p_.proposer, p_.leases, p_.lessor}),
       peer_urls_(member_),
@@ -110,6 +111,7 @@ void Upkeep::leads() {
 void Upkeep::out_of_space() { p_.proposer.space().on_quota_exceeded(); }
 
 void Upkeep::snapshot_installed() {
+  p_.isolation.record_new_database();
   executor_.post([this] { publisher_.log_replaced(); });
 }
 

@@ -46,6 +46,7 @@ class Upkeep final : public ApplyLoop::Listener {
     DowngradeRequests& downgrades;
     MaintenanceRequests& maintenance;
     SlotRequests& slots;
+    Isolation& isolation;
     const Snapshots& snapshots;
     lease::Lessor& lessor;
     mvcc::Backend& backend;

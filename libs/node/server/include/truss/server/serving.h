@@ -17,6 +17,7 @@ using cluster::Condition;
 /// A local cause that can keep a member from doing its job. Causes come before their effects, so
 /// the first of several faults is the one to fix.
 enum class Fault : std::uint8_t {
+  kDivergence,
   kDeletedWal,
   kCorruption,
   kRecovery,
@@ -28,10 +29,10 @@ enum class Fault : std::uint8_t {
   kApplyBacklog,
 };
 
-inline constexpr std::array kFaults = {
-    Fault::kDeletedWal, Fault::kCorruption, Fault::kRecovery,
-    Fault::kDiskFull,   Fault::kSlowWal,    Fault::kSlowDatabase,
-    Fault::kCpuStarved, Fault::kSlowLink,   Fault::kApplyBacklog};
+inline constexpr std::array kFaults = {Fault::kDivergence,   Fault::kDeletedWal, Fault::kCorruption,
+                                       Fault::kRecovery,     Fault::kDiskFull,   Fault::kSlowWal,
+                                       Fault::kSlowDatabase, Fault::kCpuStarved, Fault::kSlowLink,
+                                       Fault::kApplyBacklog};
 
 /// Whether the fault is a matter of degree, which the peers can share to a lesser extent.
 constexpr bool is_delay_fault(Fault fault) { return fault >= Fault::kSlowWal; }
@@ -55,7 +56,7 @@ struct ActiveFault {
 enum class ServingState : std::uint8_t {
   kServing,     ///< the member has no fault
   kDegraded,    ///< the member has a fault, but keeps its clients
-  kNotServing,  ///< the member turns clients away, because a healthy majority can serve them
+  kNotServing,  ///< the member turns clients away
 };
 
 /// The serving state and its causes.
@@ -67,6 +68,8 @@ struct ServingStatus {
 /// Whether the member can still respond correctly, although late: all its failing faults are
 /// delays.
 bool is_merely_late(const ServingStatus& status);
+/// Whether the member's data has been proved to differ from the majority's.
+bool is_isolated(const ServingStatus& status);
 /// Whether health checks must fail: the member turns clients away, or can never store a write.
 bool is_unhealthy(const ServingStatus& status);
 /// The name of a fault in metrics and log fields, such as `slow_wal`.

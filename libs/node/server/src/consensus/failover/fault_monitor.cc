@@ -21,7 +21,18 @@ void FaultMonitor::tick(MonoTime now, Duration lateness, const UnsyncedAppends& 
   links_.tick(*raft_.node, detector_);
   transfer_.tick(*raft_.node, links_.is_broken(), leader_silent_for_);
   restrict_campaigns();
+  step_down_if_isolated();
   record_tick(now);
+}
+
+/// A transfer spares the cluster an election timeout, so it is tried first. An isolated member must
+/// not remain the leader if that fails.
+void FaultMonitor::step_down_if_isolated() {
+  const bool must_yield = raft_.is_leader() && raft_.member.health.is_isolated();
+  leads_isolated_for_ = must_yield ? leads_isolated_for_ + 1 : 0;
+  if (std::cmp_greater(leads_isolated_for_, 2 * raft_.member.config.election_ticks())) {
+    raft_.node->step_down();
+  }
 }
 
 /// A long gap between ticks means that this member was suspended, and may have lost its role.
@@ -39,7 +50,8 @@ void FaultMonitor::record_tick(MonoTime now) {
 
 /// A candidate must sync its own vote, so a member whose WAL hangs could never win.
 void FaultMonitor::restrict_campaigns() {
-  const bool unfit = (wal_is_hung() && !raft_.is_sole_voter()) || transfer_.holds_back();
+  const bool unfit = (wal_is_hung() && !raft_.is_sole_voter()) || transfer_.holds_back() ||
+                     raft_.member.health.is_isolated();
   raft_.node->allow_campaigns(may_.campaign && !unfit && !is_stopping_);
 }
 

@@ -38,6 +38,7 @@ class FaultMonitor {
 
  private:
   void restrict_campaigns();
+  void step_down_if_isolated();
   void record_tick(MonoTime now);
 
   RaftContext& raft_;
@@ -47,6 +48,7 @@ class FaultMonitor {
   FaultyLeaderTransfer transfer_;
   bool is_stopping_ = false;
   Ticks leader_silent_for_ = 0;
+  Ticks leads_isolated_for_ = 0;
   raft::Index cluster_commit_;                   // the commit index that the leader last reported
   std::map<raft::NodeId, MonoTime> heartbeats_;  // the last heartbeat to each peer
 };

@@ -30,6 +30,8 @@ struct DrainPolicy {
   /// Whether connections to 127.0.0.1 and ::1 are unaffected. It is ignored if the server listens
   /// only on loopback addresses, because all its clients then come through a local proxy.
   bool spares_loopback = false;
+  /// Whether the ports with ListenAddress::keeps_clients drain too.
+  bool covers_all_ports = false;
 };
 
 }  // namespace truss::net

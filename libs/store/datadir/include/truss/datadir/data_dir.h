@@ -37,6 +37,8 @@ struct DataDir {
   std::string stranded_entries() const { return lost_data() + ".entries"; }
   /// The member has committed entries that its cluster has lost.
   std::string lost_commit() const { return join_path(member, "lost-commit"); }
+  /// The member's data has been proved to differ from the majority's.
+  std::string divergent() const { return join_path(member, "divergent"); }
   /// The operator has declared this member's data to be the cluster's.
   std::string authoritative() const { return join_path(member, "authoritative"); }
   /// `--force-new-cluster` has taken effect, and has been set at every start since.
