@@ -16,7 +16,7 @@ void add_first_screen(tool::Command& root) {
       .task("archive --to DIR", "keep a continuous backup in a directory or in S3")
       .remark("")
       .remark("SOURCE is a snapshot, a data directory, a backup archive or HOST:PORT")
-      .task("get SOURCE [KEY]", "print keys and values, even without a quorum")
+      .task("get SOURCE [KEY]", "print keys and values")
       .task("history SOURCE KEY", "list the versions of a key (--changes: by field)")
       .task("diff SOURCE SOURCE", "show the keys that differ")
       .task("undelete KEY", "bring back deleted keys, or a Kubernetes --namespace")
@@ -46,7 +46,8 @@ struct Commands::Impl {
         "only verify and cut --in-use read the database of a running member.");
     root.describe(
         "A stopped member's data directory means its database plus the WAL entries that cut "
-        "applies. A database file means only that file. verify always checks the file as it is.");
+        "applies; if the WAL cannot be applied, the command fails. A database file, such as "
+        "member/snap/db, means only that file. verify always checks the file as it is.");
     root.describe(
         "In place of a snapshot file, - means standard output for the result of save and cut, "
         "and "
@@ -60,9 +61,9 @@ struct Commands::Impl {
         "http:// endpoint does not. HOST:PORT uses TLS if --cacert, --cert or --key is given. The "
         "member's "
         "certificate must list the host in its subject alternative names. If there are several "
-        "endpoints, snapctl prefers the first voter that has a leader. It warns if it reads from a "
-        "learner or "
-        "from a member without a quorum, because such a read is not linearizable.");
+        "endpoints, snapctl prefers the first voter that has a leader. Reads and snapshots are "
+        "linearizable, so they fail on a learner or on a member without a quorum, unless you pass "
+        "--consistency s.");
     root.example("Save a snapshot and check that it can be restored:",
                  "snapctl save backup.db && snapctl verify backup.db");
     root.example("Keep a backup that is at most five seconds behind:",

@@ -177,19 +177,10 @@ Result<snaptool::DiffCounts> compare(const Session& session, const CompareArgume
   return snaptool::diff_sources(*a.keys, *b.keys, args.touched, show, progress);
 }
 
-/// Fails if `side` may lack the latest writes, in which case its equality with `other` proves
-/// nothing. A given revision never changes, and a current read of the same cluster confirms `side`.
-Result<> check_confirmed(const Side& side, std::int64_t revision, const Side& other,
-                         std::int64_t other_revision) {
-  if (!side.member || !side.member->mode.serializable || revision != 0) return {};
-  if (other.member && !other.member->mode.serializable && other_revision == 0 &&
-      other.member->mode.header.cluster_id == side.member->mode.header.cluster_id &&
-      other.member->mode.header.member_id != side.member->mode.header.member_id)
-    return {};
-  return fail(Code::kDeadlineExceeded,
-              "found no difference, but no quorum has confirmed that " +
-                  side.member->endpoint.address +
-                  " has the latest writes; compare with a voter of a cluster that has a quorum");
+Result<bool> in_one_cluster(const Member& a, const Member& b, const snaptool::KeySet& range) {
+  TRUSS_ASSIGN(const client::Header first, snaptool::current_header(a.reader(), range));
+  TRUSS_ASSIGN(const client::Header second, snaptool::current_header(b.reader(), range));
+  return first.cluster_id == second.cluster_id;
 }
 
 /// Returns the arguments for the side `name`. Of two data directories, --wal-dir belongs to the one
@@ -211,13 +202,8 @@ Result<CompareArguments> arguments_for(const Session& session, CompareArguments 
   return args;
 }
 
-struct Compared {
-  snaptool::DiffCounts counts;
-  std::string incomplete{};  ///< the name of a side that lacks committed entries, if there is one
-};
-
-Result<Compared> run_diff(Session& session, const CompareArguments& args, DiffPrinter& printer,
-                          tool::Console& console) {
+Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& args,
+                                      DiffPrinter& printer, tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
   TRUSS_ASSIGN(const auto for_a, arguments_for(session, args, args.a));
   TRUSS_ASSIGN(const auto for_b, arguments_for(session, args, args.b));
@@ -226,7 +212,7 @@ Result<Compared> run_diff(Session& session, const CompareArguments& args, DiffPr
   if (a.file && b.file)
     tool::warn_of_ignored(console, snaptool::kConnectionOptions, "without an endpoint");
   if (a.member && b.member) tool::warn_of_ignored(console, "--skip-hash-check", "on endpoints");
-  if (a.member && b.member && a.member->mode.header.cluster_id != b.member->mode.header.cluster_id)
+  if (a.member && b.member && !in_one_cluster(*a.member, *b.member, range).value_or(true))
     console.err << "snapctl: " << args.a << " and " << args.b
                 << " belong to different clusters, so their revisions are unrelated\n";
   const tool::CheckedOutput output(console, [&] {
@@ -244,14 +230,8 @@ Result<Compared> run_diff(Session& session, const CompareArguments& args, DiffPr
   auto counts = compare(session, args, range, a, b, show, progress);
   if (a.file) TRUSS_TRY(check_unchanged(session, *a.file));
   if (b.file) TRUSS_TRY(check_unchanged(session, *b.file));
-  if (counts && counts->equal() && session.damage.empty()) {
-    TRUSS_TRY(check_confirmed(a, args.revision_a, b, args.revision_b));
-    TRUSS_TRY(check_confirmed(b, args.revision_b, a, args.revision_a));
-  }
   if (!counts) return Unexpected(with_advice(session, with_advice(session, counts.error(), a), b));
-  // Later entries do not change a given revision.
-  if (a.lacks_committed && args.revision_a == 0) return Compared{*counts, args.a};
-  return Compared{*counts, b.lacks_committed && args.revision_b == 0 ? args.b : ""};
+  return counts;
 }
 
 int diff(Session& session, CompareArguments args, tool::Console& console) {
@@ -263,13 +243,8 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
   DiffPrinter printer(session, args.values || forms->objects, *forms, console.out);
   const auto compared = run_diff(session, args, printer, console);
   if (!compared) return report(console, compared.error());
-  printer.finish(compared->counts);
-  const int code = exit_after_search(session, compared->counts.equal());
-  if (code != tool::kFine || compared->incomplete.empty()) return code;
-  return report(console,
-                {Code::kUnknown, "found no difference, but committed entries in the WAL of " +
-                                     compared->incomplete +
-                                     " could not be applied; the warning above says why"});
+  printer.finish(*compared);
+  return exit_after_search(session, compared->equal());
 }
 
 }  // namespace
@@ -286,10 +261,7 @@ Holder add_diff_command(tool::Command& root, Session& session) {
           "snapshot, "
           "a database file, a data directory, a backup archive or a member's endpoint (host:port "
           "or URL), and is read at a single revision. Two members of one cluster are read at the "
-          "same revision. If the sides are equal, but one is a learner or has no quorum, the exit "
-          "code is 3, unless the other side is a voter of the same cluster and has a quorum. It is "
-          "also 3 if they are equal, but committed entries in the WAL of a data directory could "
-          "not be applied.")
+          "same revision. To compare a learner or a member without a quorum, pass --consistency s.")
       .argument("A",
                 "old side: a snapshot, database file, data directory, backup archive or endpoint",
                 &args->a, tool::Hint::kFile)
@@ -324,6 +296,7 @@ Holder add_diff_command(tool::Command& root, Session& session) {
   args->place.add_to(command.add(args->place.wal_dir_option()));
   args->forms.add_with_changes_to(command);
   session.member.add_to(command);
+  session.member.add_consistency_to(command);
   command.example("Compare two backups:", "snapctl diff monday.db tuesday.db --prefix /registry/")
       .example("Show what changed since a backup:", "snapctl diff backup.db 127.0.0.1:2379 -o json")
       .example("Show what changed in the last hour:",

@@ -107,12 +107,17 @@ Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::En
   return endpoint;
 }
 
-void warn_of_other_clusters(const Session& session, const snaptool::Endpoint& endpoint,
-                            const std::string& used, tool::Console& console) {
-  if (!has_several_addresses(endpoint)) return;
-  const std::string mixed = snaptool::describe_mixed_clusters(
-      snaptool::report_clusters(session.files, session.clock, endpoint));
-  if (!mixed.empty()) warnings_to(console)(mixed + "; this command uses only " + used);
+Result<snaptool::Endpoint> endpoint_to_read(const Session& session, snaptool::Endpoint endpoint,
+                                            const std::string& key) {
+  if (has_several_addresses(endpoint)) {
+    const std::string mixed = snaptool::describe_mixed_clusters(
+        snaptool::report_clusters(session.files, session.clock, endpoint));
+    if (!mixed.empty())
+      return fail(Code::kFailedPrecondition,
+                  mixed + "; give only the endpoints of the cluster that you want to read");
+  }
+  if (!session.member.serializable()) endpoint.quorum_key = key;
+  return endpoint;
 }
 
 }  // namespace truss::snapctl

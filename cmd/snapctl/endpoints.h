@@ -24,8 +24,10 @@ snaptool::Endpoint cluster_to_read(const Session& session, snaptool::Endpoint en
 Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::Endpoint endpoint,
                                             const Warn& warn);
 
-/// Warns if the addresses of `endpoint` belong to different clusters.
-void warn_of_other_clusters(const Session& session, const snaptool::Endpoint& endpoint,
-                            const std::string& used, tool::Console& console);
+/// Returns `endpoint` with the test for a quorum, which reads `key`, unless the user has passed
+/// `--consistency s`. Fails with kFailedPrecondition for addresses of several clusters, because the
+/// result would depend on which of them responds.
+Result<snaptool::Endpoint> endpoint_to_read(const Session& session, snaptool::Endpoint endpoint,
+                                            const std::string& key);
 
 }  // namespace truss::snapctl

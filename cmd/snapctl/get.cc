@@ -136,9 +136,6 @@ Result<Extracted> read_and_print(Session& session, const GetArguments& args,
 }
 
 int run_get(Session& session, const GetArguments& args, tool::Console& console) {
-  if (tool::was_given("--only") && args.range.keys.empty() && args.range.prefixes.empty() &&
-      args.range.arguments.empty())
-    return report(console, {Code::kInvalidArgument, "the selected key is empty"});
   prepare_sources(session, args.place, {args.file}, console);
   const auto count = read_and_print(session, args, console);
   if (!count) return report(console, count.error());
@@ -180,6 +177,7 @@ Holder add_get_command(tool::Command& root, Session& session) {
   args->place.add_to(command.add(args->place.wal_dir_option()));
   args->forms.add_to(command);
   session.member.add_to(command);
+  session.member.add_consistency_to(command);
   command.ignores("--pretty,--objects", "with --keys-only or --value-only", [&session, args] {
     return !session.json() && (args->keys_only || args->value_only);
   });

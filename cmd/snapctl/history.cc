@@ -215,6 +215,7 @@ Holder add_history_command(tool::Command& root, Session& session) {
   args->forms.add_with_changes_to(command);
   args->place.add_to(command.add(args->place.wal_dir_option()));
   session.member.add_to(command);
+  session.member.add_consistency_to(command);
   command
       .example("Show what happened to a key in the last two days:",
                "snapctl history /mnt/backup/etcd --only config --since '2d ago'")

@@ -138,9 +138,10 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
     return report(console, {Code::kInvalidArgument, "--max-age requires a backup archive, but " +
                                                         args.file + " is not one"});
   ReplayedSource source(session, args.file, console);
-  if (const auto planned = source.plan(args.place.wal_dir); !planned)
-    return report(console, planned.error());
-  source.copy_to_scratch(args.place);
+  const Result<> ready =
+      source.plan(args.place.wal_dir).and_then([&] { return source.copy_to_scratch(args.place); });
+  if (!ready)
+    return report(console, about_file(session.files, ready.error(), db_of(session, args.file)));
   Bar bar(session, console, "checking");
   const snaptool::StatusOptions options{
       .check_hash = true, .any_size = args.skip_hash_check, .threads = session.processors};

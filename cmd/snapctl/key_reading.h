@@ -31,7 +31,6 @@ struct Side {
   std::optional<snaptool::DbFile> file;
   std::optional<Member> member;
   std::unique_ptr<snaptool::KeySource> keys;
-  bool lacks_committed = false;  ///< committed entries of its WAL could not be applied
 };
 
 /// Opens the source `name`. Errors: those of connect_to_read() and open_source().

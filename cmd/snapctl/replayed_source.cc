@@ -4,10 +4,12 @@
 #include <ostream>
 
 #include "sources.h"
+#include "truss/common/space_claims.h"
 #include "truss/common/visible_text.h"
+#include "truss/snap/snap_file.h"
+#include "truss/snaptool/temporary_name.h"
 #include "truss/tool/given.h"
 #include "truss/tool/next.h"
-#include "truss/tool/program_names.h"
 
 namespace truss::snapctl {
 
@@ -16,6 +18,16 @@ bool names_data_dir(const Session& session, const std::string& name) {
   return !tool::names_piped_input(name) && !is_stream(name) &&
          session.files.stat(name).value_or(FileInfo()).directory &&
          !archive::names_archive(session.files, name);
+}
+
+Error about_scratch(const Session& session, Error error, const std::string& path) {
+  if (error.message.find(path) == std::string::npos && !is_out_of_space(error)) return error;
+  const std::string name = "a temporary file in " + parent_path(path);
+  error = snaptool::without_temporary_name(session.files, std::move(error), path + ".part", name);
+  error = snaptool::without_temporary_name(session.files, std::move(error), path, name);
+  if (error.sys_errno != 0)
+    error.message += "; give --scratch a writable directory with enough free space";
+  return error;
 }
 
 ReplayedSource::ReplayedSource(Session& session, std::string name, tool::Console& console)
@@ -31,70 +43,83 @@ Result<> ReplayedSource::plan(const std::string& wal_dir) {
     const auto segments = waltool::segments_of(fs, wal_dir);
     if (!segments) return fail("--wal-dir must name the member's WAL", segments.error());
   }
-  // The command itself reports a database that is unreadable or in use.
-  const auto own = snaptool::DbFile::open(fs, name_);
-  auto tail =
-      own ? own->if_unchanged(waltool::read_tail(fs, name_, wal_dir)) : Unexpected(own.error());
-  if (!tail) {
-    skip_replay(
-        tail.error().code != Code::kNotFound ? tool::message_of(tail.error())
-        : tool::given_command() == "restore"
-            ? "it is not in the data directory; restore the result of `snapctl cut --wal-dir`"
-            : "it is not in the data directory; pass --wal-dir");
-    return {};
+  TRUSS_ASSIGN(const snaptool::DbFile own, snaptool::DbFile::open(fs, name_));
+  auto tail = own.if_unchanged(waltool::read_tail(fs, name_, wal_dir));
+  if (!tail && tail.error().code == Code::kUnavailable) return Unexpected(tail.error());
+  if (!tail && tail.error().code == Code::kNotFound) {
+    const std::string remedy = tool::given_command() == "restore"
+                                   ? "restore the result of `snapctl cut --wal-dir`"
+                                   : "pass --wal-dir";
+    return incomplete(Code::kFailedPrecondition,
+                      "the directory has no WAL (if the WAL is elsewhere, " + remedy + ")",
+                      own.path());
   }
+  if (!tail) {
+    return incomplete(tail.error().code, tail.error().message, own.path(),
+                      Suggestion(tool::next_after(tail.error())));
+  }
+  TRUSS_TRY(check_complete(*tail));
   tail_ = *std::move(tail);
-  follows_plan_ = true;
-  problem_ = tail_->plan.problem;
-  if (problem_.empty() && has_newer_database())
-    problem_ = "a newer database from the leader has not been installed yet";
-  if (!problem_.empty()) problem_ += "; `walctl fsck` shows the details";
   return {};
 }
 
-void ReplayedSource::copy_to_scratch(const ArchiveOptions& place) {
-  const snaptool::Replay entries = replay();
-  if (!entries) return;
-  Bar bar(session_, console_, "replaying the WAL");
-  auto made = open().and_then([&](snaptool::DbFile original) {
-    return snaptool::ScratchDatabase::create(
-        session_.files, original, place.host(session_).scratch_path(),
-        snaptool::ScratchDatabase::Use::kTemporary, entries, bar.sink());
-  });
-  if (made) {
-    copy_ = *std::move(made);
-    return;
-  }
-  if (made.error().sys_errno != 0)
-    made.error().message += "; give --scratch a writable directory with enough free space";
-  skip_replay(tool::message_of(made.error()));
+Unexpected ReplayedSource::incomplete(Code code, const std::string& reason, const std::string& db,
+                                      Suggestion next) const {
+  return fail(code,
+              name_ + ": cannot apply the WAL, so acknowledged writes may be missing: " + reason +
+                  "; to use the database alone, name " + db,
+              std::move(next));
 }
 
-snaptool::Replay ReplayedSource::replay() {
-  if (!follows_plan_ || copy_ || tail_->plan.entries() == 0) return nullptr;
+Result<> ReplayedSource::check_complete(const waltool::WalTail& tail) const {
+  if (!tail.plan.problem.empty()) {
+    std::vector<std::string> fsck = {"walctl", "fsck", name_};
+    if (tail.dir.has_separate_wal()) fsck.insert(fsck.end(), {"--wal-dir", tail.dir.wal});
+    return incomplete(Code::kCorruption, tail.plan.problem, tail.dir.db, tool::suggest(fsck));
+  }
+  for (const raft::Index index : tail.evidence.received_dbs) {
+    if (index <= tail.plan.last) continue;
+    return incomplete(Code::kFailedPrecondition,
+                      "a newer database from the leader has not been installed yet",
+                      join_path(tail.dir.snap, snap::snap_db_file_name(index)) +
+                          " or, for the older state, " + tail.dir.db);
+  }
+  return {};
+}
+
+Result<> ReplayedSource::copy_to_scratch(const ArchiveOptions& place) {
+  const snaptool::Replay entries = replay();
+  if (!entries) return {};
+  Bar bar(session_, console_, "replaying the WAL");
+  TRUSS_ASSIGN(snaptool::DbFile original, open());
+  const std::string scratch = place.host(session_).scratch_path();
+  auto made = snaptool::ScratchDatabase::create(session_.files, original, scratch,
+                                                snaptool::ScratchDatabase::Use::kTemporary, entries,
+                                                bar.sink());
+  if (!made)
+    return fail(name_ + ": cannot apply the WAL", about_scratch(session_, made.error(), scratch));
+  copy_ = *std::move(made);
+  return {};
+}
+
+snaptool::Replay ReplayedSource::replay() const {
+  if (!tail_ || copy_ || tail_->plan.entries() == 0) return nullptr;
   return [this](FileSystem& files, const std::string& copy) {
-    Result<> applied = waltool::apply_tail(session_.files, *tail_, files, copy);
-    replay_failed_ = !applied;
-    return applied;
+    return waltool::apply_tail(session_.files, *tail_, files, copy);
   };
 }
 
-bool ReplayedSource::give_up_after(const Error& error) {
-  if (!replay() || !(replay_failed_ || error.code == Code::kCorruption || is_out_of_space(error)))
-    return false;
-  skip_replay(tool::message_of(error));
-  return true;
-}
-
-void ReplayedSource::skip_replay(const std::string& reason) {
-  if (!is_directory_) return;
-  follows_plan_ = false;
-  problem_ = "the WAL was not replayed: " + reason;
+Result<> ReplayedSource::check_last_commit() const {
+  const std::string lost = tail_ ? "" : snaptool::lost_meta_page(session_.files, name_);
+  if (lost.empty()) return {};
+  const std::string db = snaptool::db_path_of(session_.files, name_).value_or(name_);
+  return fail(Code::kCorruption, lost + "; to use that transaction, salvage the file",
+              tool::suggest({"boltctl", "salvage", db, "--to", tool::beside(name_, ".salvaged")}));
 }
 
 FileSystem& ReplayedSource::files() const { return copy_ ? *copy_ : session_.files; }
 
-const std::string& ReplayedSource::path() const { return follows_plan_ ? tail_->dir.db : name_; }
+const std::string& ReplayedSource::path() const { return tail_ ? tail_->dir.db : name_; }
 
 Result<snaptool::DbFile> ReplayedSource::open() const {
   return copy_ ? snaptool::DbFile::open(copy_, path())
@@ -102,54 +127,44 @@ Result<snaptool::DbFile> ReplayedSource::open() const {
 }
 
 bool ReplayedSource::is_leaders_database() const {
-  return follows_plan_ && !snaptool::is_members_own(session_.files, path());
+  return tail_ && !snaptool::is_members_own(session_.files, path());
 }
 
-bool ReplayedSource::has_newer_database() const {
-  return follows_plan_ && std::ranges::any_of(tail_->evidence.received_dbs, [&](raft::Index index) {
-           return index > tail_->plan.last;
-         });
-}
-
-bool ReplayedSource::lacks_committed() const {
-  return tail_ && tail_->plan.committed > (follows_plan_ ? tail_->plan.last : tail_->plan.applied);
+std::string ReplayedSource::wal_fingerprint() const {
+  return std::to_string(tail_->plan.last.value()) + "-" +
+         std::to_string(tail_->evidence.segments.back().end_crc);
 }
 
 void ReplayedSource::warn() const {
-  const std::string start = "snapctl: warning: " + visible_text(name_) + ": ";
-  if (tail_ && tail_->evidence.holds_lost_writes()) {
-    console_.err << start
-                 << "this member holds writes that its cluster has lost, and lacks the cluster's "
-                    "later writes; compare both sides before you restore either\n";
-  }
-  if (!problem_.empty()) {
-    console_.err << start << "acknowledged writes may be missing: "
-                 << tool::program_names().in_message(visible_text(problem_)) << "\n";
-  }
   if (const std::string lost = snaptool::lost_meta_page(session_.files, name_); !lost.empty()) {
     console_.err << "snapctl: " << lost << "\n";
     session_.damage = lost;
   }
   if (!tail_) return warn_of_newer_entries(session_, console_, name_);
-  if (!follows_plan_ || tail_->plan.undecided == 0) return;
-  const std::string first = std::to_string(tail_->plan.last.value() + 1);
-  std::vector<std::string> dump = {"walctl", "dump", name_, "--from-index", first};
-  if (tail_->dir.has_separate_wal()) dump.insert(dump.end(), {"--wal-dir", tail_->dir.wal});
-  console_.err << start << "left out " << tail_->plan.undecided
-               << (tail_->plan.undecided == 1 ? " WAL entry" : " WAL entries")
-               << " of unknown fate, from index " << first
-               << " on, which may be acknowledged writes: only other members know whether they "
-                  "were committed; `walctl reset-members` would keep them"
-               << "\nnext: " << tool::command_line(dump) << "\n";
+  const std::string start = "snapctl: warning: " + visible_text(name_) + ": ";
+  if (tail_->evidence.holds_lost_writes()) {
+    console_.err << start
+                 << "this member holds writes that its cluster has lost, and lacks the cluster's "
+                    "later writes; compare both sides before you restore either\n";
+  }
+  if (tail_->evidence.examination.doubt == waltool::Examination::Doubt::kNoCommonWrite) {
+    console_.err << start
+                 << "the database has none of the WAL's writes, so it may come from another "
+                    "history; the WAL was applied, as a restart of the member would apply it\n";
+  }
+  if (const std::uint64_t undecided = tail_->plan.undecided; undecided > 0) {
+    console_.err << "snapctl: " << visible_text(name_) << ": kept " << undecided
+                 << (undecided == 1 ? " WAL entry" : " WAL entries") << ", from index "
+                 << tail_->plan.last.value() + 1 - undecided
+                 << " on, that the cluster may or may not have committed\n";
+  }
 }
 
 void ReplayedSource::add_to(tool::Record& record) const {
-  if (follows_plan_) {
-    record.add("replayed entries", "replayedEntries", tail_->plan.entries())
-        .add(tail_->plan.undecided == 0 ? "" : "entries of unknown fate", "undecidedEntries",
-             tail_->plan.undecided);
-  }
-  if (!problem_.empty()) record.also("walWarning", problem_);
+  if (!tail_) return;
+  record.add("replayed entries", "replayedEntries", tail_->plan.entries())
+      .add(tail_->plan.undecided == 0 ? "" : "undecided entries", "undecidedEntries",
+           tail_->plan.undecided);
 }
 
 }  // namespace truss::snapctl

@@ -2,6 +2,7 @@
 #include "truss/snaptool/restore.h"
 
 #include <algorithm>
+#include <optional>
 #include <ostream>
 #include <utility>
 
@@ -10,13 +11,14 @@
 #include "session.h"
 #include "sources.h"
 #include "truss/cluster/member.h"
-#include "truss/cluster/revision_bump.h"
+#include "truss/cluster/recovery_rule.h"
 #include "truss/common/log.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "truss/tool/size_option.h"
+#include "truss/waltool/revision_options.h"
 
 namespace truss::snapctl {
 namespace {
@@ -25,6 +27,7 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(100);
 
 struct RestoreArguments {
   snaptool::RestoreOptions options;
+  cluster::RevisionFlags revisions;
   std::string timeout;
   std::uint64_t memory_map_size = 0;
   bool dry_run = false;
@@ -32,7 +35,6 @@ struct RestoreArguments {
   std::string from;
   std::string at;
   std::int64_t revision = 0;
-  bool keep_revisions = false;
   bool all_members = false;
   ArchiveOptions place;
 };
@@ -67,9 +69,8 @@ void warn_about_member(const snaptool::Restored& made, tool::Console& console) {
               << "\n";
 }
 
-void warn_of_revision_reuse(const RestoreArguments& args, tool::Console& console) {
-  if (args.options.bump_revision == 0)
-    console.err << "snapctl: " << cluster::revision_reuse_warning() << "\n";
+void announce_bump(std::uint64_t bump, tool::Console& console) {
+  if (bump > 0) console.err << "snapctl: " << cluster::revision_bump_notice(bump) << "\n";
 }
 
 /// With --timeout, waits until no process is writing the file. Other problems with the file are
@@ -86,24 +87,42 @@ Result<> wait_for_file(Session& session, const RestoreArguments& args) {
   return {};
 }
 
-Result<std::vector<snaptool::RestoreOptions>> selected_members(const RestoreArguments& args) {
-  if (args.all_members) return snaptool::each_member(args.options);
-  return std::vector{args.options};
+Result<std::vector<snaptool::RestoreOptions>> selected_members(const RestoreArguments& args,
+                                                               std::uint64_t bump) {
+  snaptool::RestoreOptions options = args.options;
+  options.bump_revision = bump;
+  options.mark_compacted = bump > 0;
+  if (args.all_members) return snaptool::each_member(options);
+  return std::vector{options};
 }
 
-Result<snaptool::Restored> restore_member(Session& session, ReplayedSource& source,
-                                          snaptool::RestoreOptions member, tool::Console& console) {
-  SystemProcess process;
-  const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
-  Bar bar(session, console, "restoring");
-  const std::string from = std::exchange(member.snapshot, source.path());
+/// Only a file that keeps its revisions gets the IDs that etcdutl gives it.
+snaptool::RestoreOptions with_source(snaptool::RestoreOptions member,
+                                     const ReplayedSource& source) {
+  member.snapshot = source.path();
   // Like the member's own database, a file that stands in for it has no SHA-256 trailer.
   member.skip_hash_check |= source.is_leaders_database();
   member.replay = source.replay();
-  auto made = snaptool::restore(source.files(), process, *logger, member, bar.sink());
-  if (made) return made;
-  return Unexpected(about_file(session.files, made.error(),
-                               snaptool::db_path_of(session.files, from).value_or(from)));
+  member.ids_from_content = member.bump_revision > 0 || source.has_wal();
+  if (source.has_wal()) {
+    member.initial_cluster_token =
+        cluster::recovery_token(member.initial_cluster_token, {source.wal_fingerprint()});
+  }
+  return member;
+}
+
+Result<snaptool::Restored> restore_member(Session& session, const RestoreArguments& args,
+                                          const snaptool::RestoreOptions& member,
+                                          tool::Console& console) {
+  Bar bar(session, console, args.dry_run ? "checking" : "restoring");
+  if (args.dry_run) {
+    const std::string scratch = args.place.host(session).scratch_path();
+    return snaptool::preview_restore(session.files, member, scratch, bar.sink())
+        .map_error([&](const Error& error) { return about_scratch(session, error, scratch); });
+  }
+  SystemProcess process;
+  const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
+  return snaptool::restore(session.files, process, *logger, member, bar.sink());
 }
 
 /// Explains --wal-dir to a user who has taken it for the source's WAL, as in the other commands.
@@ -124,30 +143,35 @@ Result<snaptool::RestorePlan> plan_member(const Session& session,
 
 Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSource& source,
                       tool::Console& console) {
-  TRUSS_ASSIGN(const auto members, selected_members(args));
-  std::vector<snaptool::Restored> made(members.size());
-  for (std::size_t i = 0; i < members.size(); ++i) {
-    TRUSS_ASSIGN(made[i].plan, plan_member(session, members[i]));
-  }
-  if (!args.dry_run) {
-    TRUSS_TRY(wait_for_file(session, args));
-    TRUSS_TRY(source.plan(""));
-  }
-  for (std::size_t i = 0; i < members.size(); ++i) {
-    if (!args.dry_run) {
-      auto restored = restore_member(session, source, members[i], console);
-      // All members must get the same data, so the source can change only before the first one.
-      if (!restored && i == 0 && source.give_up_after(restored.error()))
-        restored = restore_member(session, source, members[i], console);
-      TRUSS_ASSIGN(made[i], std::move(restored));
-      if (i == 0) source.warn();
+  TRUSS_ASSIGN(const std::uint64_t bump, cluster::recovery_bump(args.revisions));
+  TRUSS_ASSIGN(const auto members, selected_members(args, bump));
+  for (const snaptool::RestoreOptions& member : members) TRUSS_TRY(plan_member(session, member));
+  TRUSS_TRY(wait_for_file(session, args));
+  const std::string& name = args.options.snapshot;
+  const auto about_source = [&](const Error& error) {
+    return about_file(session.files, error,
+                      snaptool::db_path_of(session.files, name).value_or(name));
+  };
+  TRUSS_TRY(source.plan("").map_error(about_source));
+  TRUSS_TRY(source.check_last_commit());
+  std::optional<cluster::ClusterId> first;
+  for (const snaptool::RestoreOptions& member : members) {
+    TRUSS_ASSIGN(const snaptool::Restored made,
+                 restore_member(session, args, with_source(member, source), console)
+                     .map_error(about_source));
+    if (first && made.plan.cluster != *first)
+      return fail(Code::kFailedPrecondition,
+                  name + " changed during the restore; delete the new directories, and try again");
+    if (!first) {
+      source.warn();
+      announce_bump(bump, console);
     }
-    if (i == 0) warn_of_revision_reuse(args, console);
-    tool::Record record = record_of(session, made[i], args.dry_run);
+    tool::Record record = record_of(session, made, args.dry_run);
     source.add_to(record);
     add_damage(session, record);
-    console.out << (i == 0 || session.json() ? "" : "\n") << record.render(session.format());
-    warn_about_member(made[i], console);
+    console.out << (!first || session.json() ? "" : "\n") << record.render(session.format());
+    warn_about_member(made, console);
+    first = made.plan.cluster;
   }
   return {};
 }
@@ -155,29 +179,31 @@ Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSo
 /// Warns if the flags make the new cluster continue below a revision that the archive has seen.
 void warn_of_archived_revisions(const RestoreArguments& args, const archive::Catalog& catalog,
                                 std::int64_t restored, tool::Console& console) {
-  const std::uint64_t bump = args.options.bump_revision;
-  if (!args.keep_revisions && bump == 0) return;
+  const std::uint64_t bump = args.revisions.bump;
+  if (!args.revisions.keep && bump == 0) return;
   std::int64_t highest = restored;
   for (const archive::Span& span : catalog.spans) highest = std::max(highest, span.end.revision);
   if (bump > static_cast<std::uint64_t>(highest - restored)) return;
   console.err << "snapctl: clients may have seen revision " << highest
               << " or later ones, and new writes can reuse those revisions; restore without "
-              << (args.keep_revisions ? "--keep-revisions" : "--bump-revision")
+              << (args.revisions.keep ? "--keep-revisions" : "--bump-revision")
               << ", or restart all clients that cache keys\n";
 }
 
 Result<archive::Restored> run_archive_restore(Session& session, const RestoreArguments& args,
                                               const archive::Point& point, tool::Console& console) {
-  if (args.keep_revisions && args.options.bump_revision > 0)
-    return fail(Code::kInvalidArgument, "--keep-revisions cannot be combined with --bump-revision");
-  archive::RestoreOptions options{point, {}, args.keep_revisions, args.dry_run};
-  TRUSS_ASSIGN(options.members, selected_members(args));
+  TRUSS_TRY(cluster::recovery_bump(args.revisions));
+  archive::RestoreOptions options{point, {}, args.revisions.keep, args.dry_run};
+  // The archive chooses the default bump, because it knows revisions after the restored one.
+  TRUSS_ASSIGN(options.members, selected_members(args, args.revisions.bump));
   TRUSS_ASSIGN(const archive::Archive from,
                args.place.open(session, args.options.snapshot, console));
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
   Bar bar(session, console, "restoring");
   TRUSS_ASSIGN(auto made, archive::restore(from, process, *logger, options, bar.sink()));
+  if (const std::int64_t bump = made.members.front().revision - made.moment.revision; bump > 0)
+    announce_bump(static_cast<std::uint64_t>(bump), console);
   warn_of_archived_revisions(args, from.catalog, made.moment.revision, console);
   return made;
 }
@@ -247,11 +273,6 @@ void add_archive_flags(tool::Command& command, RestoreArguments& args) {
       .parsed("--at", "TIME", kAtHelp, take_time)
       .option("--revision,--rev", "REVISION", "restore the backup archive's state at this revision",
               &args.revision)
-      .flag("--keep-revisions",
-            "when restoring a backup archive, keep the original revision numbers and key history "
-            "instead of skipping ahead to a higher revision. This is safe only if no client has "
-            "seen a revision later than the restored one",
-            &args.keep_revisions)
       .example("Restore the state of ten minutes ago:",
                "snapctl restore --from /mnt/backup/etcd --at '10m ago' --data-dir default.etcd");
   args.place.add_to(command);
@@ -275,6 +296,13 @@ Holder add_restore_command(tool::Command& root, Session& session) {
           "start each member with its name, its directory and its peer URL. The directory is built "
           "under a temporary name, and renamed when "
           "it is complete and synced to disk.")
+      .describe(
+          "The revision is raised, and the earlier revisions are marked as compacted, so that "
+          "clients such as Kubernetes reload their data. The IDs of the cluster and its members "
+          "depend on the restored data, so members that were restored from different snapshots "
+          "reject each other. Only a snapshot that is restored with --keep-revisions gets the IDs "
+          "that etcdutl assigns, so use one tool for all members. If you restore the same data "
+          "again, choose a new --initial-cluster-token and a larger --bump-revision.")
       .describe(
           "If the source is a data directory, the entries of its WAL are applied as by `snapctl "
           "cut`. As in etcdutl, --wal-dir names the new WAL; if the source has a separate WAL, "
@@ -311,14 +339,6 @@ Holder add_restore_command(tool::Command& root, Session& session) {
       .flag("--skip-hash-check",
             "restore a snapshot even if the SHA-256 checksum at its end is missing or wrong",
             &to.skip_hash_check)
-      .option("--bump-revision", "N",
-              "increase the restored revision by N, so that clients do not see the revision go "
-              "backwards",
-              &to.bump_revision)
-      .flag("--mark-compacted",
-            "mark all earlier revisions as compacted, so that watch clients reload their data; use "
-            "together with --bump-revision",
-            &to.mark_compacted)
       .add(tool::size_option("--initial-memory-map-size", "BYTES",
                              "accepted for compatibility with etcdutl; has no effect",
                              &args->memory_map_size))
@@ -327,22 +347,19 @@ Holder add_restore_command(tool::Command& root, Session& session) {
               "(default: fail immediately)",
               &args->timeout)
       .flag("--dry-run",
-            "check the flags and directories and show what would be restored, without creating any "
-            "file",
+            "check the flags, the directories and the source, and show what would be restored, "
+            "without creating any file",
             &args->dry_run)
       .advanced("--initial-memory-map-size,--timeout")
       .ignores("--initial-memory-map-size", "in Truss")
-      .ignores_with("--timeout,--skip-hash-check", "--dry-run")
       .ignores_with("--name,--initial-advertise-peer-urls", "--all-members")
       .example("Restore a single-member cluster:",
-               "snapctl restore backup.db --data-dir /var/lib/etcd/default --bump-revision "
-               "1000000000 --mark-compacted")
+               "snapctl restore backup.db --data-dir /var/lib/etcd/default")
       .example("Restore three members, into restored/n1.etcd and so on:",
                "snapctl restore backup.db --all-members --data-dir restored --initial-cluster "
-               "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380 "
-               "--bump-revision 1000000000 "
-               "--mark-compacted")
+               "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380")
       .run([&session, args](tool::Console& c) { return restore(session, *args, c); });
+  waltool::add_revision_options(command, args->revisions);
   add_archive_flags(command, *args);
   return args;
 }

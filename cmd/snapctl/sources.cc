@@ -22,9 +22,9 @@ namespace {
 Result<snaptool::DbFile> open_checked(Session& session, const ArchiveOptions& place,
                                       const Source& source, tool::Console& console) {
   ReplayedSource replayed(session, source.name, console);
-  TRUSS_TRY(replayed.plan(place.wal_dir));
-  replayed.copy_to_scratch(place);
-  auto opened = replayed.open();
+  auto opened = replayed.plan(place.wal_dir)
+                    .and_then([&] { return replayed.copy_to_scratch(place); })
+                    .and_then([&] { return replayed.open(); });
   if (!opened && opened.error().code == Code::kUnavailable && source.while_running)
     return snaptool::DbFile::open(session.files, source.name, snaptool::DbFile::Lock::kNone);
   TRUSS_ASSIGN(snaptool::DbFile file, std::move(opened));
@@ -34,7 +34,6 @@ Result<snaptool::DbFile> open_checked(Session& session, const ArchiveOptions& pl
         file.if_unchanged(snaptool::check_size_and_trailer(replayed.files(), file, bar.sink())));
   TRUSS_TRY(file.if_unchanged(snaptool::check_has_keys(file)));
   replayed.warn();
-  if (source.lacks_committed != nullptr) *source.lacks_committed = replayed.lacks_committed();
   return file;
 }
 
@@ -64,8 +63,7 @@ void prepare_sources(Session& session, const ArchiveOptions& place,
     tool::warn_of_ignored(console, "--skip-hash-check,--check-hash,--timeout",
                           "on a backup archive");
   if (std::ranges::any_of(names, archived)) return;
-  tool::warn_of_ignored(console, "--timeline,--decrypt-with,--keep-revisions",
-                        "without a backup archive");
+  tool::warn_of_ignored(console, "--timeline,--decrypt-with", "without a backup archive");
   if (!has_data_dir && std::ranges::none_of(names, tool::names_piped_input))
     tool::warn_of_ignored(console, "--scratch", "without a backup archive or piped input");
 }
@@ -84,12 +82,11 @@ Result<> check_no_connection_options(tool::Console& console) {
 }
 
 Result<Member> connect_to_read(Session& session, const std::string& addresses,
-                               const snaptool::KeySet& keys, tool::Console& console) {
+                               const snaptool::KeySet& keys, tool::Console&) {
   TRUSS_ASSIGN(const snaptool::Endpoint given, session.member.endpoint(addresses));
-  TRUSS_ASSIGN(Member member, connect_to(session, given));
-  warn_of_other_clusters(session, given, member.endpoint.address, console);
-  TRUSS_ASSIGN(member.mode, snaptool::read_mode(*member.client, keys.bounds().first));
-  if (member.mode.serializable) console.err << "snapctl: warning: " << member.mode.note << "\n";
+  TRUSS_ASSIGN(const auto checked, endpoint_to_read(session, given, keys.bounds().first));
+  TRUSS_ASSIGN(Member member, connect_to(session, checked));
+  member.serializable = session.member.serializable();
   return member;
 }
 
@@ -98,7 +95,7 @@ Result<Member> connect_to_write(Session& session, const snaptool::KeySet& keys,
   TRUSS_ASSIGN(const auto given, session.member.endpoint(session.member.endpoints()));
   TRUSS_ASSIGN(const auto chosen, cluster_to_write(session, given, warnings_to(console)));
   TRUSS_ASSIGN(Member member, connect_to(session, chosen));
-  // A linearizable read tests for a quorum. Unlike read_mode(), it waits for an election. If only a
+  // A linearizable read tests for a quorum, and waits for an election. If only a
   // serializable read succeeds, the member is reachable but cannot commit writes.
   const auto linearizable_read = snaptool::current_header(member.reader(), keys);
   if (linearizable_read) return member;
@@ -116,10 +113,12 @@ Result<snaptool::DbFile> download_database(Session& session, const ArchiveOption
   const std::string path = place.host(session).scratch_path();
   const tool::Unfinished unfinished(path);
   Bar bar(session, console, "reading " + member.endpoint.address);
-  TRUSS_TRY(snaptool::save(session.files, session.clock, {member.endpoint, path}, bar.sink()));
-  auto file = snaptool::DbFile::open(session.files, path);
+  auto file =
+      snaptool::save(session.files, session.clock, {member.endpoint, path}, bar.sink())
+          .and_then([&](const auto&) { return snaptool::DbFile::open(session.files, path); });
   (void)session.files.remove(path);
-  return file;
+  if (file) return file;
+  return Unexpected(about_scratch(session, file.error(), path));
 }
 
 Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& place,

@@ -21,7 +21,6 @@ struct Source {
   bool files_only = false;  ///< the command cannot read from an endpoint
   /// The command also reads the database of a running member, without a lock.
   bool while_running = false;
-  bool* lacks_committed = nullptr;  ///< if set, receives ReplayedSource::lacks_committed()
 };
 
 /// Whether the source is the endpoint of a running member. An existing file of that name takes
@@ -35,12 +34,12 @@ Result<> check_no_connection_options(tool::Console& console);
 struct Member {
   std::unique_ptr<client::Client> client{};
   snaptool::Endpoint endpoint{};  ///< names only this member
-  snaptool::ReadMode mode{};
+  bool serializable = false;
 
-  snaptool::MemberReader reader() const { return {*client, mode.serializable}; }
+  snaptool::MemberReader reader() const { return {*client, serializable}; }
 };
-/// Connects to one member of a list of addresses, to read `keys`. Warns if its reads are not
-/// linearizable, and if the addresses belong to different clusters.
+/// Connects to one member of a list of addresses, to read `keys`. Fails if the addresses belong to
+/// different clusters and, without `--consistency s`, if no quorum confirms a read.
 Result<Member> connect_to_read(Session& session, const std::string& addresses,
                                const snaptool::KeySet& keys, tool::Console& console);
 /// Connects to a member of the cluster that --endpoints names. Fails unless that is one cluster,

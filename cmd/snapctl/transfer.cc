@@ -7,6 +7,7 @@
 #include "sources.h"
 #include "truss/snaptool/cut.h"
 #include "truss/snaptool/save.h"
+#include "truss/snaptool/temporary_name.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
@@ -41,6 +42,10 @@ Result<> check_destination(const Session& session, const TransferArguments& args
               "standard output is a terminal; redirect it, or name a file for the snapshot");
 }
 
+Error about_output(const Session& session, const TransferArguments& args, const Error& error) {
+  return snaptool::without_temporary_name(session.files, error, args.path + ".part", args.path);
+}
+
 snaptool::ByteSink stdout_sink(tool::Console& console) {
   tool::outlive_closed_pipes();
   return [&console](ByteView bytes) -> Result<> {
@@ -57,6 +62,7 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   const auto& tls = options.from.tls;
   TRUSS_TRY(check_destination(session, args, {tls.ca_file, tls.cert_file, tls.key_file}, console));
   options.from = cluster_to_read(session, options.from, warnings_to(console));
+  TRUSS_ASSIGN(options.from, endpoint_to_read(session, options.from, ""));
   options.drop_free_pages = !args.keep_free_pages;
   options.scratch_file = [&] { return args.place.host(session).scratch_file(); };
   options.before_retry = [&](const Error& why, std::uint64_t left) {
@@ -69,7 +75,6 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
                                                            stdout_sink(console), bar.sink())
                                 : snaptool::save(session.files, session.clock, options, bar.sink());
   bar.reset();
-  if (saved) warn_of_other_clusters(session, options.from, saved->from, console);
   return saved;
 }
 
@@ -78,7 +83,7 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
   if (!saved) {
     // The member went away; no lock is meant.
     if (saved.error().code == Code::kUnavailable) saved.error().code = Code::kDeadlineExceeded;
-    return report(console, saved.error());
+    return report(console, about_output(session, args, saved.error()));
   }
   tool::Record record;
   record.add("saved", "path", args.path)
@@ -95,24 +100,17 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
 
 Result<snaptool::Cut> run_cut(Session& session, const TransferArguments& args,
                               ReplayedSource& source, tool::Console& console) {
-  if (args.in_use) {
-    source.skip_replay("--in-use copies only the database");
-  } else {
-    TRUSS_TRY(source.plan(args.place.wal_dir));
-  }
-  // Given the directory, snaptool::cut() asks the user to choose between the two databases.
-  if (source.has_newer_database()) source.skip_replay("the directory has two databases");
-  if (args.to_stdout()) source.copy_to_scratch(args.place);
-  const auto attempt = [&] {
-    Bar bar(session, console, "copying");
-    return snaptool::cut(source.files(),
-                         {source.path(), args.path, args.in_use,
-                          args.to_stdout() ? stdout_sink(console) : nullptr, source.replay()},
-                         bar.sink());
-  };
-  auto made = attempt();
-  if (!made && source.give_up_after(made.error())) made = attempt();
-  return made;
+  const Result<> planned = source.plan(args.place.wal_dir);
+  if (!planned && (planned.error().code != Code::kUnavailable || !args.in_use))
+    return Unexpected(planned.error());
+  // The meta page that a running member is writing can look corrupt.
+  if (!args.in_use || source.open()) TRUSS_TRY(source.check_last_commit());
+  if (args.to_stdout()) TRUSS_TRY(source.copy_to_scratch(args.place));
+  Bar bar(session, console, "copying");
+  return snaptool::cut(source.files(),
+                       {source.path(), args.path, args.in_use && !source.has_wal(),
+                        args.to_stdout() ? stdout_sink(console) : nullptr, source.replay()},
+                       bar.sink());
 }
 
 int cut(Session& session, const TransferArguments& args, tool::Console& console) {
@@ -122,7 +120,7 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
   if (!allowed) return report(console, allowed.error());
   const auto made = run_cut(session, args, source, console);
   if (!made) {
-    Error error = made.error();
+    Error error = about_output(session, args, made.error());
     const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
     if (error.code == Code::kUnavailable && !args.in_use) {
       error.message +=
@@ -144,6 +142,11 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
       .add("consistent index", "consistentIndex", made->consistent_index)
       .add("tries", "tries", made->tries);
   source.add_to(record);
+  if (!source.has_wal() && names_data_dir(session, args.source)) {
+    const std::string problem = "the member is running, so --in-use has copied only the database";
+    warnings_to(console)("acknowledged writes may be missing: " + problem);
+    record.also("walWarning", problem);
+  }
   add_damage(session, record);
   (args.to_stdout() ? console.err : console.out) << record.render(session.format());
   return exit_after_work(session);
@@ -155,6 +158,9 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
   auto args = std::make_shared<TransferArguments>();
   tool::Command& save_command = root.command("save", "save a snapshot of a running member");
   save_command
+      .describe(
+          "The snapshot has every write that the cluster acknowledged before the command started. "
+          "Without a quorum, the command therefore fails, unless you pass --consistency s.")
       .describe(
           "Verifies the member's SHA-256 hash against the received data. The file appears under "
           "its final "
@@ -182,23 +188,25 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
       .example("Back up a remote member, with TLS and a password:",
                "snapctl save backup.db --endpoints https://10.0.0.1:2379 --cacert ca.pem --user "
                "backup:secret")
+      .example("Rescue the data of a member that has lost its quorum:",
+               "snapctl save backup.db --consistency s")
       .run([&session, args](tool::Console& c) { return save(session, *args, c); });
   session.member.add_endpoints_to(
       save_command, "--endpoints,--endpoint",
-      "comma-separated member endpoints; the snapshot comes from the first one that is reachable");
+      "comma-separated member endpoints; the snapshot comes from the first one that has a quorum");
   session.member.add_to(save_command);
+  session.member.add_consistency_to(save_command);
   root.command("cut", "create a snapshot from a stopped member's data directory")
       .alias("copy-db")
       .describe(
           "Checks the database's pages, copies its newest commit and appends a SHA-256 trailer. "
-          "For a data directory, the command applies the committed entries of the WAL to the copy, "
-          "and reports the entries that may or may not be committed. For the only voter of a "
-          "cluster, it applies every intact entry, as a restart would. Only a snapshot for "
-          "standard output needs a temporary copy in --scratch. If the WAL cannot be applied, the "
-          "command copies only the database, and warns. A database file is copied without the WAL.")
+          "For a data directory, the command applies every entry of the WAL to the copy, including "
+          "those that the cluster may or may not have committed. Only a snapshot for standard "
+          "output needs a temporary copy in --scratch. If the WAL is missing or corrupt, the "
+          "command fails. To copy the database without the WAL, name the file member/snap/db.")
       .describe(
           "The command fails if another process has locked the database, unless you pass --in-use. "
-          "With that flag, the WAL is not applied, and the copy is kept only if no commit happened "
+          "A running member's WAL is not applied, and the copy is kept only if no commit happened "
           "while it was being made, so the copy is always consistent. copy-db is another name for "
           "this command.")
       .argument("SOURCE", "data directory or database file", &args->source, tool::Hint::kFile)
@@ -206,13 +214,13 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
                 "snapshot file to write, or - for standard output; an existing file is replaced",
                 &args->path, tool::Hint::kFile)
       .flag("--in-use",
-            "copy the database even if a running process has locked it; the copy is retried if the "
-            "database changes, and the command fails if no attempt succeeds",
+            "copy the database even if a running process has locked it; such a copy may lack the "
+            "latest writes. The command fails if the database changes during every attempt",
             &args->in_use)
       .add(args->place.scratch_option())
       .add(args->place.wal_dir_option())
-      .ignores_with("--wal-dir", "--in-use")
-      .exit_code(tool::kFoundWrong, "cut wrote the snapshot, but its source may have lost a commit")
+      .exit_code(tool::kFoundWrong,
+                 "cut wrote the snapshot, but a meta page of its source is corrupt")
       .example("Create a snapshot after the cluster has lost its quorum:",
                "snapctl cut /var/lib/etcd/default backup.db")
       .run([&session, args](tool::Console& c) { return cut(session, *args, c); });

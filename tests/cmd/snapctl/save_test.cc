@@ -32,6 +32,14 @@ SharedBytes piece(const std::string& image, std::size_t from, std::size_t end) {
   return SharedBytes::copy(out);
 }
 
+/// RangeResponse: the header (1), with the revision (3).
+SharedBytes range_response(std::uint64_t revision) {
+  std::string header, out;
+  PbWriter(header).field_varint(3, revision);
+  PbWriter(out).field_bytes(1, header);
+  return SharedBytes::copy(out);
+}
+
 /// Sends a snapshot in two halves; the first `breaks` times only one.
 class Sender final : public net::StreamHandler {
  public:
@@ -55,6 +63,10 @@ struct Breaker {
     server.add_unary(
         "/etcdserverpb.Maintenance/Status",
         [](net::CallContext, SharedBytes, net::UnaryReply reply) { reply.finish(SharedBytes()); });
+    server.add_unary("/etcdserverpb.KV/Range",
+                     [this](net::CallContext, SharedBytes, net::UnaryReply reply) {
+                       reply.finish(range_response(revision));
+                     });
     server.add_stream("/etcdserverpb.Maintenance/Snapshot",
                       [this](net::CallContext, net::ServerStream stream) {
                         return std::make_shared<Sender>(image, breaks-- > 0, std::move(stream));
@@ -68,6 +80,7 @@ struct Breaker {
 
   const std::string image = contents(test_support::artefact_dir() + "/snapshot.db");
   std::atomic<int> breaks;
+  std::atomic<std::uint64_t> revision = 271;  ///< of the cluster; the image has 271
   SystemClock clock;
   NullLogger logger;
   std::string address;
@@ -146,6 +159,21 @@ TEST_CASE("of several end points the first that answers is asked") {
   CHECK(none.error().message.find("; dial tcp 127.0.0.1:2") != std::string::npos);
   CHECK(left.empty());
   CHECK_FALSE(exists(posix, dir / "n"));
+}
+
+TEST_CASE("a snapshot that is older than a linearizable read is not saved") {
+  Breaker member(0);
+  const test_support::TempDir dir;
+  std::vector<std::uint64_t> left;
+  auto options = options_for(member.address, dir / "s", left);
+  options.from.quorum_key = "";
+  member.revision = 272;
+  const auto stale = snaptool::save(posix, member.clock, options);
+  REQUIRE_FALSE(stale);
+  CHECK(stale.error().message.find("--consistency s") != std::string::npos);
+  CHECK(posix.list(dir.path())->empty());
+  member.revision = 271;
+  CHECK(snaptool::save(posix, member.clock, options));
 }
 
 TEST_CASE("snapctl lets a second pass before it asks again") {

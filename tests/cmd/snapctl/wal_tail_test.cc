@@ -37,7 +37,7 @@ Evidence with_change(Evidence e, std::uint64_t index, ConfChangeType type, std::
   return e;
 }
 
-TEST_CASE("tail: the only voter applies every entry, and other members the committed ones") {
+TEST_CASE("tail: every entry is applied, and only a member with other voters has undecided ones") {
   for (const std::uint64_t learners : {0U, 1U}) {
     const TailPlan alone = plan_tail(killed_member(1, learners));
     CHECK(alone.entries() == 10);
@@ -46,19 +46,18 @@ TEST_CASE("tail: the only voter applies every entry, and other members the commi
   }
   for (const std::uint64_t voters : {2U, 3U}) {
     const TailPlan plan = plan_tail(killed_member(voters));
-    CHECK(plan.last == Index(15));
-    CHECK(plan.committed == Index(15));
+    CHECK(plan.last == Index(20));
     CHECK(plan.undecided == 5);
     CHECK(plan.problem.empty());
   }
   Evidence learner = killed_member(1, 1);
   learner.identity->node_id = NodeId(2);
-  CHECK(plan_tail(learner).last == Index(15));
+  CHECK(plan_tail(learner).undecided == 5);
 }
 
 TEST_CASE("tail: only the committed and accepted membership changes decide who votes") {
   using enum ConfChangeType;
-  const auto last = [](const Evidence& e) { return plan_tail(e).last.value(); };
+  const auto last = [](const Evidence& e) { return 20 - plan_tail(e).undecided; };
   CHECK(last(with_change(killed_member(1), 15, kAddNode)) == 15);
   CHECK(last(with_change(killed_member(1), 16, kAddNode)) == 20);
   CHECK(last(with_change(killed_member(1), 15, kAddLearnerNode)) == 20);
@@ -75,7 +74,6 @@ TEST_CASE("tail: the replay stops before a corrupt entry, and says so") {
   CHECK(plan_tail(e).last == Index(20));
   e.entries.doubt({Index(13), Index(13)});
   CHECK(plan_tail(e).last == Index(12));
-  CHECK(plan_tail(e).committed == Index(15));
   CHECK(plan_tail(e).problem == "the WAL entries after 12 are corrupt or missing");
 }
 
@@ -88,7 +86,28 @@ TEST_CASE("tail: entries that may have been replaced are not taken for committed
   Evidence cut_short = killed_member(3);
   cut_short.faults.emplace_back().kind = FaultKind::kCutShort;
   cut_short.state = {Term(3), NodeId(2), Index(20)};  // from the sync record
-  CHECK(plan_tail(cut_short).last == Index(15));
+  cut_short.segments.emplace_back().records = 20;
+  CHECK(plan_tail(cut_short).undecided == 5);
+}
+
+TEST_CASE("tail: undecided entries that a snapshot from the leader has replaced are not applied") {
+  Evidence e = killed_member(3);
+  e.db->meta.consistent_index = 15;
+  CHECK(plan_tail(e).undecided == 5);
+  e.marks.push_back({Index(15), Term(3)});
+  e.state = e.last_state = {Term(3), NodeId(2), Index(15)};
+  CHECK(plan_tail(e).entries() == 0);
+  CHECK(plan_tail(e).problem.empty());
+}
+
+TEST_CASE("tail: a torn last write is no problem, but a corrupt last record is") {
+  Evidence e = killed_member(3);
+  e.segments.emplace_back().records = 20;
+  e.faults.emplace_back().kind = FaultKind::kTornTail;
+  CHECK(plan_tail(e).last == Index(20));
+  CHECK(plan_tail(e).problem.empty());
+  e.faults.back().kind = FaultKind::kBitFlip;
+  CHECK(plan_tail(e).problem == "the WAL has a corrupt record");
 }
 
 TEST_CASE("tail: a database from another cluster gets no entry") {

@@ -383,7 +383,7 @@ TEST_CASE("repair: a backup without a term does not commit the entries of a foll
   }
 }
 
-TEST_CASE("tail: a finding about the database is reported, and the entries are still applied") {
+TEST_CASE("tail: a fault of the database is a problem, but a doubt is not") {
   StaleFollower site(20);
   site.log->save({raft::Term(1), raft::kNoNode, raft::Index(20)}, {});
   site.log->close();
@@ -394,7 +394,7 @@ TEST_CASE("tail: a finding about the database is reported, and the entries are s
   waltool::Evidence evidence = site.evidence();
   CHECK(waltool::plan_tail(evidence).problem.empty());
   evidence.examination.doubt = waltool::Examination::Doubt::kNoCommonWrite;
-  CHECK(reports(evidence, "another history"));
+  CHECK(waltool::plan_tail(evidence).problem.empty());  // A restart would apply the entries too.
   using enum waltool::DatabaseCondition;
   for (const auto condition : {kMissingRevisions, kWrongValues}) {
     evidence.database = {condition, "revision 3"};

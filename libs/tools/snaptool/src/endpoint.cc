@@ -8,6 +8,7 @@
 #include "truss/client/endpoint.h"
 #include "truss/common/version.h"
 #include "truss/net/connection_failure.h"
+#include "truss/tool/next.h"
 
 namespace truss::snaptool {
 
@@ -72,6 +73,20 @@ struct Reached {
   bool limited = false;  ///< the member is a learner or has no leader
 };
 
+/// Whether the member has rejected the user or the request, and would do so with a quorum too.
+bool rejects_caller(const Error& error) {
+  return error.code == Code::kPermissionDenied || error.code == Code::kUnauthenticated ||
+         error.code == Code::kInvalidArgument;
+}
+
+Unexpected unconfirmed(const client::Client& member, const std::string& reason) {
+  return fail(Code::kDeadlineExceeded,
+              member.endpoint() + " " + reason +
+                  ", so it may lack the latest writes; to read its own data anyway, pass "
+                  "--consistency s",
+              tool::retry_with({"--consistency", "s"}));
+}
+
 /// *Errors:* unreachable() ones, or the rejection of the login.
 Result<Reached> reach(Clock& clock, const Endpoint& endpoint, const std::string& address,
                       std::shared_ptr<const net::TlsContext> tls) {
@@ -101,44 +116,60 @@ Result<Reached> reach(Clock& clock, const Endpoint& endpoint, const std::string&
 
 Result<Member> connect(FileSystem& files, Clock& clock, const Endpoint& endpoint) {
   std::shared_ptr<const net::TlsContext> tls;
-  Member fallback;
+  std::vector<Member> limited;
   std::string failures;
+  Suggestion next;
   bool untrusted = false;
+  const auto note = [&](const Error& error) {
+    failures += (failures.empty() ? "" : "; ") + error.message;
+    if (next.empty()) next = error.suggestion;
+  };
+  const auto is_current = [&](client::Client& member) -> Result<bool> {
+    if (!endpoint.quorum_key) return true;
+    const auto confirmed = confirmed_revision(member, *endpoint.quorum_key);
+    if (confirmed) return true;
+    if (!unreachable(confirmed.error())) return Unexpected(confirmed.error());
+    note(confirmed.error());
+    return false;
+  };
   for (const std::string& address : parts(endpoint.address)) {
     const bool secure = wants_tls(endpoint, address);
     if (secure && tls == nullptr) {
       TRUSS_ASSIGN(tls, net::TlsContext::load(files, endpoint.tls));
     }
     auto reached = reach(clock, endpoint, address, secure ? tls : nullptr);
-    if (reached && !reached->limited) return std::move(reached->member);
-    if (reached && fallback == nullptr) fallback = std::move(reached->member);
+    if (reached && reached->limited) {
+      limited.push_back(std::move(reached->member));
+    } else if (reached) {
+      TRUSS_ASSIGN(const bool current, is_current(*reached->member));
+      if (current) return std::move(reached->member);
+    }
     if (reached) continue;
     if (!unreachable(reached.error())) return Unexpected(reached.error());
     untrusted |=
         net::connection_failure_of(reached.error()) == net::ConnectionFailure::kUntrustedServer;
-    failures += (failures.empty() ? "" : "; ") + reached.error().message;
+    note(reached.error());
   }
-  if (fallback != nullptr) return fallback;
+  for (Member& member : limited) {
+    TRUSS_ASSIGN(const bool current, is_current(*member));
+    if (current) return std::move(member);
+  }
   if (untrusted && endpoint.tls.ca_file.empty())
     failures += "; give the cluster's CA with --cacert";
-  return fail(Code::kDeadlineExceeded, failures.empty() ? "no endpoint was given" : failures);
+  return fail(Code::kDeadlineExceeded, failures.empty() ? "no endpoint was given" : failures, next);
 }
 
-Result<ReadMode> read_mode(client::Client& member, ByteView key) {
+Result<std::int64_t> confirmed_revision(client::Client& member, ByteView key) {
   const std::string probe = key.empty() ? std::string(1, '\0') : std::string(key);
-  std::string reason = limitation(member.status());
-  if (reason.empty()) {
-    const auto read = member.range(probe, {});
-    if (read) return ReadMode{.header = read->header};
-    if (!needs_voter(read.error())) return Unexpected(read.error());
-    reason = "did not confirm the read with a quorum (" + read.error().message + ")";
-  }
-  TRUSS_ASSIGN(const auto read, member.range(probe, {}, 0, 0, /*serializable=*/true));
-  return ReadMode{true,
-                  member.endpoint() + " " + reason +
-                      ", so this read is not linearizable: it shows that member's own data, which "
-                      "may lack the latest writes",
-                  read.header};
+  auto read = member.range(probe, {});
+  // A change of the leader ends the reads that are waiting.
+  if (!read && read.error().code == Code::kUnavailable) read = member.range(probe, {});
+  if (read) return read->header.revision;
+  if (rejects_caller(read.error())) return Unexpected(read.error());
+  const std::string limit = limitation(member.status());
+  return unconfirmed(member, !limit.empty() ? limit
+                                            : "did not confirm a read with a quorum (" +
+                                                  read.error().message + ")");
 }
 
 }  // namespace truss::snaptool

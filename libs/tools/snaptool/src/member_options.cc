@@ -51,6 +51,14 @@ void MemberOptions::add_to(tool::Command& command) {
       .ignores("--password", "without --user", [this] { return user_.empty(); });
 }
 
+void MemberOptions::add_consistency_to(tool::Command& command) {
+  command.choice("--consistency", "l|s",
+                 "l (linearizable) fails unless a quorum confirms that the member has the latest "
+                 "writes; s (serializable) also reads a learner or a member without a quorum, "
+                 "whose data may be outdated",
+                 &consistency_, {"l", "s"});
+}
+
 void MemberOptions::add_endpoints_to(tool::Command& command, const std::string& names,
                                      const std::string& help) {
   command.option(names, "ADDRESSES", help, &endpoints_);

@@ -9,6 +9,7 @@
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/snaptool/scratch_database.h"
+#include "truss/snaptool/temporary_name.h"
 #include "truss/tool/names.h"
 #include "truss/tool/unfinished.h"
 #include "truss/tool/unlocked_files.h"
@@ -136,22 +137,34 @@ Result<> move_into_place(FileSystem& fs, const RestorePlan& plan, const StagingD
   return fs.sync_dir(parent_path(staging.target));
 }
 
-Result<> write_replayed(FileSystem& fs, const RestoreOptions& options, const std::string& path,
-                        const Progress& progress) {
+Result<SourceImage> write_replayed(FileSystem& fs, const RestoreOptions& options,
+                                   const std::string& path, const Progress& progress) {
   TRUSS_ASSIGN(DbFile source, DbFile::open(fs, options.snapshot));
+  SourceImage out;
+  TRUSS_ASSIGN(out.hash, hash_image(fs, source));
   TRUSS_ASSIGN(const auto copy,
                ScratchDatabase::create(fs, source, path, ScratchDatabase::Use::kOutput,
                                        options.replay, progress));
-  return copy->file().sync();
+  TRUSS_TRY(copy->file().sync());
+  return out;
 }
 
-/// Returns: the pages of its tree, if they were walked.
-Result<bolt::PageSet> make_db(FileSystem& fs, const RestoreOptions& options,
-                              const std::string& path, const Progress& progress) {
-  if (!options.write_db && !options.replay) return copy_image(fs, options, path, progress);
-  TRUSS_TRY(options.write_db ? options.write_db(path)
-                             : write_replayed(fs, options, path, progress));
-  return bolt::PageSet(0);
+Result<SourceImage> make_db(FileSystem& fs, const RestoreOptions& options, const std::string& path,
+                            const Progress& progress) {
+  if (options.write_db) return options.write_db(path).map([] { return SourceImage(); });
+  return options.replay ? write_replayed(fs, options, path, progress)
+                        : copy_image(fs, options, path, progress);
+}
+
+/// Blames the source for a corrupt copy, and the destination for all other staged files.
+Error about_input(FileSystem& fs, Error error, const RestoreOptions& options,
+                  const RestorePlan& plan, const StagingDirs& staging) {
+  if (error.code == Code::kCorruption) {
+    const std::string copy = datadir::DataDir::in_member(staging.member).db;
+    error = without_temporary_name(fs, std::move(error), copy, options.snapshot);
+  }
+  error = without_temporary_name(fs, std::move(error), staging.wal, plan.wal_dir);
+  return without_temporary_name(fs, std::move(error), staging.root, staging.target);
 }
 
 Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const RestoreOptions& options,
@@ -160,10 +173,11 @@ Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const Rest
   if (staging.member != staging.root) TRUSS_TRY(fs.make_dir(staging.member));
   TRUSS_TRY(fs.make_dir(staging.snap));
   const std::string db = datadir::DataDir::in_member(staging.member).db;
-  TRUSS_ASSIGN(const bolt::PageSet reached, make_db(fs, options, db, progress));
+  TRUSS_ASSIGN(const SourceImage image, make_db(fs, options, db, progress));
+  TRUSS_TRY(tie_to_content(plan, options, image.hash));
   // No other process uses the staging directories, so the file system need not support locks.
   tool::PrivateFiles staged(fs);
-  TRUSS_ASSIGN(const EditedDb edited, edit_db(staged, process, options, plan, db, reached));
+  TRUSS_ASSIGN(const EditedDb edited, edit_db(staged, process, options, plan, db, image.reached));
   TRUSS_TRY(write_log(staged, process, log, plan, staging));
   // Only root gives files away: whoever else restores below /tmp keeps them, and means to.
   const Result<> kept =
@@ -173,13 +187,9 @@ Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const Rest
                   !kept && staging.data_dir_exists ? kept.error().message : ""};
 }
 
-}  // namespace
-
-Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
-                         const RestoreOptions& options, const Progress& progress) {
-  TRUSS_ASSIGN(RestorePlan plan, plan_restore(fs, options));
-  if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
-  const StagingDirs staging(fs, plan);
+Result<Restored> build_or_clear(FileSystem& fs, Process& process, Logger& log,
+                                const RestoreOptions& options, RestorePlan plan,
+                                const StagingDirs& staging, const Progress& progress) {
   TRUSS_TRY(make_dirs(fs, parent_path(staging.root)));
   TRUSS_ASSIGN(const auto root, tool::Unfinished::claimed(claim_new_directory, fs, staging.root));
   // On a disk of its own, the WAL of an interrupted run may have outlasted its root.
@@ -191,6 +201,34 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
   auto restored = build(fs, process, log, options, std::move(plan), staging, progress);
   if (!restored) (void)staging.clear(fs);
   return restored;
+}
+
+}  // namespace
+
+Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
+                         const RestoreOptions& options, const Progress& progress) {
+  TRUSS_ASSIGN(const RestorePlan plan, plan_restore(fs, options));
+  if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
+  const StagingDirs staging(fs, plan);
+  auto restored = build_or_clear(fs, process, log, options, plan, staging, progress);
+  if (restored) return restored;
+  return Unexpected(about_input(fs, restored.error(), options, plan, staging));
+}
+
+Result<Restored> preview_restore(FileSystem& fs, const RestoreOptions& options,
+                                 const std::string& scratch_path, const Progress& progress) {
+  TRUSS_ASSIGN(RestorePlan plan, plan_restore(fs, options));
+  TRUSS_ASSIGN(DbFile file, DbFile::open(fs, options.snapshot));
+  TRUSS_ASSIGN(const snap::ImageHash hash, check_image(fs, options, file, progress));
+  TRUSS_TRY(tie_to_content(plan, options, hash));
+  if (options.replay) {
+    TRUSS_ASSIGN(const std::shared_ptr<ScratchDatabase> copy,
+                 ScratchDatabase::create(fs, file, scratch_path, ScratchDatabase::Use::kTemporary,
+                                         options.replay, {}));
+    TRUSS_ASSIGN(file, DbFile::open(copy, copy->path()));
+  }
+  TRUSS_ASSIGN(const EditedDb edited, file.if_unchanged(restored_revisions(file.tx(), options)));
+  return Restored{std::move(plan), edited.revision, edited.compact_revision};
 }
 
 }  // namespace truss::snaptool

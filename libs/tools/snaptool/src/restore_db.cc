@@ -86,16 +86,6 @@ Result<> write_membership(bolt::Tx& tx, const RestorePlan& plan) {
   return meta.put(schema::kConfStateKey, schema::encode_conf_state(voters));
 }
 
-/// etcdutl counts from the newest record, which old releases may have compacted away. The result is
-/// the same as etcdutl's unless that would not raise the revision.
-Result<> bump(bolt::Tx& tx, std::uint64_t by, EditedDb& out) {
-  if (out.compact_revision - out.revision >= static_cast<std::int64_t>(by))
-    out.revision = out.compact_revision;
-  TRUSS_ASSIGN(out.revision, schema::bump_revision(tx, out.revision, by));
-  out.compact_revision = out.revision;
-  return {};
-}
-
 /// All others can be made anew.
 Result<> check_is_etcd(bolt::Tx& tx, const std::string& path) {
   TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
@@ -105,24 +95,66 @@ Result<> check_is_etcd(bolt::Tx& tx, const std::string& path) {
               tool::suggest({"boltctl", "buckets", path}));
 }
 
-}  // namespace
-
-Result<bolt::PageSet> copy_image(FileSystem& fs, const RestoreOptions& options,
-                                 const std::string& target, const Progress& progress) {
-  TRUSS_ASSIGN(DbFile locked, DbFile::open(fs, options.snapshot));
-  const std::string& path = locked.path();
-  if (is_another_programs(locked)) TRUSS_TRY(locked.if_unchanged(check_is_etcd(locked.tx(), path)));
-  auto hashed = carries_hash(path, locked.file_bytes(), locked.db().page_size());
+/// Checks the kind and the size of the file. Returns whether its trailer is to be compared.
+Result<bool> check_outline(FileSystem& fs, const RestoreOptions& options, DbFile& file) {
+  const std::string& path = file.path();
+  if (is_another_programs(file)) TRUSS_TRY(file.if_unchanged(check_is_etcd(file.tx(), path)));
+  auto hashed = carries_hash(path, file.file_bytes(), file.db().page_size());
   if (!hashed && !options.skip_hash_check) return Unexpected(hashed.error());
-  const bool has_hash = snap::has_image_hash(locked.file_bytes());
+  const bool has_hash = snap::has_image_hash(file.file_bytes());
   const bool check = !options.skip_hash_check && (has_hash || !is_members_own(fs, path));
   if (!has_hash && check) return Unexpected(check_trailer(fs, path, true).error());
+  return check;
+}
+
+std::uint64_t bytes_before_trailer(const DbFile& file) {
+  const std::uint64_t bytes = file.file_bytes();
+  return snap::has_image_hash(bytes) ? bytes - snap::kImageHashBytes : bytes;
+}
+
+}  // namespace
+
+Result<snap::ImageHash> hash_image(FileSystem& fs, const DbFile& file, const Progress& progress) {
+  TRUSS_ASSIGN(const auto source, fs.open(file.path(), {}));
+  const std::uint64_t bytes = bytes_before_trailer(file);
+  snap::ImageHasher hasher;
+  std::string chunk(std::size_t{256} << 10, '\0');
+  for (std::uint64_t offset = 0; offset < bytes;) {
+    chunk.resize(std::min<std::uint64_t>(chunk.size(), bytes - offset));
+    TRUSS_ASSIGN(const std::size_t got, source->pread(chunk, offset));
+    if (got == 0)
+      return fail(Code::kCorruption, file.path() + ": the file shrank while being read");
+    hasher.update({chunk.data(), got});
+    offset += got;
+    if (progress) progress(offset, bytes);
+  }
+  return hasher.finish();
+}
+
+Result<snap::ImageHash> check_image(FileSystem& fs, const RestoreOptions& options, DbFile& file,
+                                    const Progress& progress) {
+  TRUSS_ASSIGN(const bool check, check_outline(fs, options, file));
+  TRUSS_ASSIGN(const snap::ImageHash hash, file.if_unchanged(hash_image(fs, file, progress)));
+  if (check) {
+    TRUSS_ASSIGN(const auto source, fs.open(file.path(), {}));
+    TRUSS_TRY(compare_trailer(*source, bytes_before_trailer(file), hash, file.path()));
+  }
+  bolt::PageSet reached(file.tx().view().page_limit);
+  TRUSS_TRY(file.if_unchanged(walk_pages(file, reached)));
+  return hash;
+}
+
+Result<SourceImage> copy_image(FileSystem& fs, const RestoreOptions& options,
+                               const std::string& target, const Progress& progress) {
+  TRUSS_ASSIGN(DbFile locked, DbFile::open(fs, options.snapshot));
+  const std::string& path = locked.path();
+  TRUSS_ASSIGN(const bool check, check_outline(fs, options, locked));
+  const bool hashes = check || options.ids_from_content;
   TRUSS_ASSIGN(const auto source, fs.open(path, {}));
   TRUSS_ASSIGN(const auto sink,
                ImageSink::create(fs, target,
-                                 {.exclusive = true, .hash = check, .threads = options.threads}));
-  const std::uint64_t image =
-      has_hash ? locked.file_bytes() - snap::kImageHashBytes : locked.file_bytes();
+                                 {.exclusive = true, .hash = hashes, .threads = options.threads}));
+  const std::uint64_t image = bytes_before_trailer(locked);
   bolt::PageSet reached(locked.tx().view().page_limit);
   Result<> pages;
   const auto walk = [&] { pages = walk_pages(locked, reached); };
@@ -132,17 +164,34 @@ Result<bolt::PageSet> copy_image(FileSystem& fs, const RestoreOptions& options,
   if (options.threads <= 1) walk();
   walker.join();
   TRUSS_TRY(locked.if_unchanged(copied));
-  if (check) TRUSS_TRY(compare_trailer(*source, image, sink->hasher().finish(), path));
+  const snap::ImageHash hash = hashes ? sink->hasher().finish() : snap::ImageHash();
+  if (check) TRUSS_TRY(compare_trailer(*source, image, hash, path));
   TRUSS_TRY(pages);
   TRUSS_ASSIGN(const auto restored, fs.open(target, {.write = true}));
   TRUSS_TRY(locked.if_unchanged(erase_unused(locked.tx(), reached, *source, *restored)));
-  return reached;
+  return SourceImage{std::move(reached), hash};
+}
+
+Result<EditedDb> restored_revisions(bolt::Tx& tx, const RestoreOptions& options) {
+  TRUSS_TRY(check_is_etcd(tx, options.snapshot));
+  TRUSS_ASSIGN(const Revisions before, read_revisions(tx));
+  const std::int64_t newest = std::max(before.newest, std::int64_t{1});
+  // A compaction may have removed the record of the newest revision.
+  if (!options.mark_compacted) return EditedDb{std::max(newest, before.compact), before.compact};
+  // etcdutl counts from the newest record. The result is the same as etcdutl's unless that would
+  // not raise the revision.
+  const auto bump = static_cast<std::int64_t>(options.bump_revision);
+  const std::int64_t from = before.compact - newest >= bump ? before.compact : newest;
+  if (bump > INT64_MAX - from) {
+    return fail(Code::kInvalidArgument, "--bump-revision " + std::to_string(bump) +
+                                            " is too large: the revision would overflow");
+  }
+  return EditedDb{from + bump, from + bump};
 }
 
 Result<EditedDb> edit_db(FileSystem& fs, Process& process, const RestoreOptions& options,
                          const RestorePlan& plan, const std::string& path,
                          const bolt::PageSet& reached) {
-  EditedDb out;
   TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path,
                                        {.low_memory = true,
                                         .walk_threads = options.threads,
@@ -150,14 +199,12 @@ Result<EditedDb> edit_db(FileSystem& fs, Process& process, const RestoreOptions&
                                         .page_checksums = true},
                                        [&](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_TRY(check_is_etcd(tx, options.snapshot));
-  TRUSS_ASSIGN(const Revisions before, read_revisions(tx));
-  out = {std::max(before.newest, std::int64_t{1}), before.compact};
+  TRUSS_ASSIGN(const EditedDb out, restored_revisions(tx, options));
   TRUSS_TRY(write_membership(tx, plan));
-  if (options.mark_compacted) TRUSS_TRY(bump(tx, options.bump_revision, out));
+  const std::uint64_t bump = options.bump_revision;
+  if (bump > 0)
+    TRUSS_TRY(schema::bump_revision(tx, out.revision - static_cast<std::int64_t>(bump), bump));
   TRUSS_TRY(tx.commit());
-  // A compaction may have removed the record of the newest revision.
-  out.revision = std::max(out.revision, out.compact_revision);
   return out;
 }
 

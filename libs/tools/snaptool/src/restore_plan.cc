@@ -1,8 +1,9 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "restore_db.h"
 #include "truss/cluster/initial_cluster.h"
-#include "truss/cluster/revision_bump.h"
+#include "truss/cluster/recovery_rule.h"
 #include "truss/cluster/urls.h"
 #include "truss/common/join.h"
 #include "truss/common/spelling.h"
@@ -119,7 +120,29 @@ std::string without_trailing_slash(std::string path) {
   return path;
 }
 
+/// Sets the members and the IDs of `plan`.
+Result<> plan_members(const RestoreOptions& options, RestorePlan& plan) {
+  recovery::Settings settings;
+  settings.initial_cluster_token = options.initial_cluster_token;
+  TRUSS_ASSIGN(settings.initial_cluster, initial_cluster_of(options));
+  TRUSS_ASSIGN(plan.members, recovery::configured_members(settings));
+  const auto self = std::ranges::find(plan.members, options.name, &cluster::Member::name);
+  if (self == plan.members.end()) return unknown_name(options);
+  TRUSS_ASSIGN(plan.warning, check_advertised(options, settings.initial_cluster));
+  plan.self = self->id;
+  plan.cluster = recovery::cluster_id(plan.members);
+  return {};
+}
+
 }  // namespace
+
+Result<> tie_to_content(RestorePlan& plan, RestoreOptions options, const snap::ImageHash& hash) {
+  if (!options.ids_from_content) return {};
+  options.initial_cluster_token = cluster::recovery_token(
+      options.initial_cluster_token,
+      {to_hex({hash.data(), hash.size()}), std::to_string(options.bump_revision)});
+  return plan_members(options, plan);
+}
 
 Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options) {
   TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));
@@ -136,15 +159,7 @@ Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options) 
                                             " would contain the database; choose a directory of "
                                             "its own, such as " +
                                             plan.data_dir + "/wal");
-  recovery::Settings settings;
-  settings.initial_cluster_token = options.initial_cluster_token;
-  TRUSS_ASSIGN(settings.initial_cluster, initial_cluster_of(options));
-  TRUSS_ASSIGN(plan.members, recovery::configured_members(settings));
-  const auto self = std::ranges::find(plan.members, options.name, &cluster::Member::name);
-  if (self == plan.members.end()) return unknown_name(options);
-  TRUSS_ASSIGN(plan.warning, check_advertised(options, settings.initial_cluster));
-  plan.self = self->id;
-  plan.cluster = recovery::cluster_id(plan.members);
+  TRUSS_TRY(plan_members(options, plan));
   // An empty directory for the WAL may exist already, for example as a mount point.
   const std::string top = below.substr(0, below.find('/'));
   TRUSS_TRY(check_vacant(fs, "--data-dir", plan.data_dir, top == "member" ? "" : top));

@@ -8,6 +8,7 @@
 #include "image_sink.h"
 #include "truss/common/own_files.h"
 #include "truss/common/rename_over.h"
+#include "truss/snaptool/records.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
 
@@ -58,6 +59,19 @@ Result<> drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) 
   return {};
 }
 
+/// A proxy may pass the read and the request for the snapshot to different members.
+Result<> check_reaches(FileSystem& fs, const std::string& path, std::int64_t revision,
+                       const std::string& from) {
+  auto file = DbFile::open(fs, path, DbFile::Lock::kNone);
+  const auto saved = file ? read_revisions(file->tx()) : Unexpected(file.error());
+  if (!saved) return fail("snapshot from " + from, saved.error());
+  if (saved->current >= revision) return {};
+  return fail(Code::kUnavailable,
+              "snapshot from " + from + " ends at revision " + std::to_string(saved->current) +
+                  ", but the cluster had reached " + std::to_string(revision) +
+                  "; save from a member and not through a proxy, or pass --consistency s");
+}
+
 Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOptions& options,
                         const Progress& progress) {
   const std::string part = options.path + ".part";
@@ -66,6 +80,10 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
                    fs, part, {.trailer_bytes = snap::kImageHashBytes, .threads = options.threads}));
   Saved out;
   out.from = member.endpoint();
+  std::int64_t confirmed = 0;
+  if (options.from.quorum_key) {
+    TRUSS_ASSIGN(confirmed, confirmed_revision(member, *options.from.quorum_key));
+  }
   std::uint64_t total = 0;
   auto streamed = member.snapshot([&](const client::Client::SnapshotPiece& piece) -> Result<> {
     if (total == 0) total = piece.bytes.size() + piece.remaining_bytes;
@@ -78,6 +96,7 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
   TRUSS_TRY(sink->finish());
   TRUSS_ASSIGN(out.hash, compare(sink->hasher(), sink->bytes(), member.endpoint()));
   out.image_bytes = sink->bytes() - snap::kImageHashBytes;
+  if (confirmed > 0) TRUSS_TRY(check_reaches(fs, part, confirmed, out.from));
   if (options.drop_free_pages && has_many_free_pages(member, out.image_bytes)) {
     TRUSS_TRY(drop_free_pages(fs, part, out));
   }

@@ -5,6 +5,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/unused_space.h"
 #include "truss/snaptool/cut.h"
+#include "truss/snaptool/temporary_name.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::snaptool {
@@ -76,7 +77,11 @@ Result<std::unique_ptr<ScratchDatabase>> ScratchDatabase::create(FileSystem& fs,
   // A store removes leftovers from the directory of its database, so the replay sees the copy in a
   // directory that exists only in this file system.
   std::unique_ptr<ScratchDatabase> copy(new ScratchDatabase(fs, path + ".replay", std::move(file)));
-  TRUSS_TRY(source.if_unchanged(replay(*copy, copy->path_)));
+  if (const Result<> replayed = source.if_unchanged(replay(*copy, copy->path_)); !replayed) {
+    // A failed system call concerns the copy's volume. All other errors concern the contents.
+    const std::string& name = replayed.error().sys_errno != 0 ? path : source.path();
+    return Unexpected(without_temporary_name(fs, replayed.error(), copy->path_, name));
+  }
   if (use == Use::kOutput) TRUSS_TRY(trim_and_erase(*copy->file_, path));
   copy->path_ = source.path();
   return copy;

@@ -9,6 +9,7 @@
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
 #include "truss/waltool/history_match.h"
+#include "truss/waltool/judge.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/repair.h"
 
@@ -87,23 +88,31 @@ std::string obstacle_to_replay(const Evidence& e, Index applied) {
   return {};
 }
 
+/// Whether a fault may hide an acknowledged entry. A crash tears records, but flips no bit.
+bool may_hide_entries(const Evidence& e) {
+  const auto destroys = [](const Fault& f) { return !f.corrected && !wal::is_only_unusual(f); };
+  const auto is_corrupt_end = [](const Fault& f) {
+    return (f.kind == FaultKind::kBitFlip || f.kind == FaultKind::kUnreadable) && !f.corrected &&
+           !f.resumed && !f.no_entries;
+  };
+  if (std::ranges::none_of(e.faults, destroys)) return false;
+  return std::ranges::any_of(e.faults, is_corrupt_end) || judge(e).verdict >= Verdict::kLost;
+}
+
 /// Returns why the directory may have held acknowledged writes after the entry `intact`.
 std::string loss_after(const Evidence& e, Index intact) {
   const Index known = std::max({e.entries.last(), e.state.commit, e.synced_through});
   if (known > intact || e.ends_before_sync || e.lost_data)
     return "the WAL entries after " + number(intact) + " are corrupt or missing";
   if (known < intact) return "the WAL ends before the database's last entry, " + number(intact);
-  const auto destroys = [](const Fault& f) { return !f.corrected && !wal::is_only_unusual(f); };
-  return std::ranges::any_of(e.faults, destroys) ? "the WAL has a torn or corrupt record" : "";
+  return may_hide_entries(e) ? "the WAL has a corrupt record" : "";
 }
 
-/// Returns what examine_db() has found against the database, or an empty string. Such a finding
-/// does not prevent the replay, which a restart would perform too.
-std::string database_problem(const Evidence& e) {
-  if (e.db_lost()) return "the database is corrupt: " + e.database.error;
-  if (e.examination.doubt == Examination::Doubt::kNoCommonWrite)
-    return "the database has none of the WAL's writes, so it may come from another history";
-  return {};
+/// Whether the entries after `commit` are older than a snapshot from the leader, which has replaced
+/// them.
+bool is_replaced_after(const Evidence& e, Index commit) {
+  const auto* next = e.entries.find(commit + 1);
+  return next != nullptr && next->term < overruling_mark(e, commit).term;
 }
 
 /// Whether a restored member has stopped before its first database commit. Its database then shares
@@ -118,17 +127,14 @@ bool awaits_first_commit(FileSystem& fs, const DataDir& dir, const Evidence& e) 
 
 TailPlan plan_tail(const Evidence& evidence) {
   const Index applied(evidence.db->meta.consistent_index);
-  TailPlan plan{applied, applied, 0, obstacle_to_replay(evidence, applied), evidence.state.commit};
+  TailPlan plan{applied, applied, 0, obstacle_to_replay(evidence, applied)};
   if (!plan.problem.empty()) return plan;
   const Index intact = evidence.entries.good_through(applied);
   const Index commit = std::max(applied, proven_commit(evidence, intact));
-  const bool alone = is_only_voter(evidence, commit);
-  plan.last = alone ? intact : commit;
-  plan.committed = std::max({plan.committed, plan.last, alone ? evidence.synced_through : Index()});
-  plan.undecided = intact.value() - plan.last.value();
-  plan.problem = database_problem(evidence);
-  if (const std::string loss = loss_after(evidence, intact); !loss.empty())
-    plan.problem += (plan.problem.empty() ? "" : "; ") + loss;
+  plan.last = is_replaced_after(evidence, commit) ? commit : intact;
+  if (!is_only_voter(evidence, commit)) plan.undecided = plan.last.value() - commit.value();
+  plan.problem = evidence.db_lost() ? "the database is corrupt: " + evidence.database.error
+                                    : loss_after(evidence, intact);
   return plan;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "truss/client/client.h"
@@ -22,6 +23,9 @@ struct Endpoint {
   net::TlsOptions tls = {};
   /// Of `host:port` with nothing in `tls`: plain.
   bool insecure_transport = true;
+  /// If set, connect() accepts only a member that serves a linearizable read of this key, and thus
+  /// has every acknowledged write. The user must be allowed to read the key, which need not exist.
+  std::optional<std::string> quorum_key = {};
 };
 
 /// True for what names a member rather than a file: a URL, or host:port.
@@ -29,21 +33,15 @@ bool names_endpoint(const std::string& text);
 
 /// Returns a client of the first voter that has a leader, or else of the first member that
 /// responds. The client is logged in if `endpoint` names a user. *Errors:* kDeadlineExceeded if
-/// none can be reached, with what each said; kUnauthenticated for a refused login; kInvalidArgument
-/// and those of reading for the files of `tls`.
+/// none can be reached or passes the test of `quorum_key`, with what each said; kUnauthenticated
+/// for a refused login; kInvalidArgument and those of reading for the files of `tls`.
 Result<std::unique_ptr<client::Client>> connect(FileSystem& files, Clock& clock,
                                                 const Endpoint& endpoint);
 
-/// How a member can be read.
-struct ReadMode {
-  bool serializable = false;
-  std::string note{};       ///< says why the read is not linearizable; empty if it is
-  client::Header header{};  ///< of a read in this mode
-};
-
-/// Chooses linearizable reads if the member serves them. A learner and a member without a quorum
-/// serve only serializable reads. `key` is a key that the user may read; it need not exist.
-/// *Errors:* those of a serializable read.
-Result<ReadMode> read_mode(client::Client& member, ByteView key);
+/// Returns the cluster's current revision, from a linearizable read of `key`, which may be empty.
+/// Waits for an election for as long as the client's timeout allows.
+/// *Errors:* kDeadlineExceeded, naming `--consistency s`, if no quorum confirms the read; the
+/// rejection of the user.
+Result<std::int64_t> confirmed_revision(client::Client& member, ByteView key);
 
 }  // namespace truss::snaptool

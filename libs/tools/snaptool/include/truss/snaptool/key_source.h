@@ -66,7 +66,7 @@ Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, KeySet keys, std::int
                                              std::uint64_t budget_bytes = kKeyBudgetBytes,
                                              Fields fields = Fields::kAll);
 
-/// A borrowed client, and the kind of read that its member serves (see read_mode()).
+/// A borrowed client, and the kind of read to send to its member.
 struct MemberReader {
   client::Client& client;
   bool serializable = false;

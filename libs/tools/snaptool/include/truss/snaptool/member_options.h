@@ -15,16 +15,18 @@ using Variables = std::function<std::string(const std::string& name)>;
 /// it is none, or not above 0.
 Result<Duration> flag_time(const std::string& flag, const std::string& text);
 
-/// The options that MemberOptions::add_to() adds.
+/// The options that MemberOptions::add_to() and add_consistency_to() add.
 inline constexpr const char* kConnectionOptions =
     "--cacert,--cert,--key,--insecure-skip-tls-verify,--insecure-transport,--user,--password,"
-    "--dial-timeout,--command-timeout";
+    "--dial-timeout,--command-timeout,--consistency";
 
 /// How to reach members: etcdctl's flags, and its variables for what is not given.
 class MemberOptions {
  public:
   /// All but the end points.
   void add_to(tool::Command& command);
+  /// Adds --consistency, for a command that reads keys or a snapshot from a member.
+  void add_consistency_to(tool::Command& command);
   /// `names`: of the option for the end points.
   void add_endpoints_to(tool::Command& command, const std::string& names, const std::string& help);
   /// Takes `ETCDCTL_*` as defaults. After the commands are described, so that --help doesn't show
@@ -32,6 +34,8 @@ class MemberOptions {
   void take(const Variables& variables);
 
   const std::string& endpoints() const { return endpoints_; }
+  /// Whether the user accepts a member's own data, which may lack the latest writes.
+  bool serializable() const { return consistency_ == "s"; }
   /// Of `--endpoints`, or of another address. May ask for a password. *Errors:* kInvalidArgument.
   Result<Endpoint> endpoint(const std::string& address) const;
 
@@ -43,6 +47,7 @@ class MemberOptions {
   std::string password_;
   std::string dial_timeout_ = "2s";
   std::string command_timeout_ = "5s";
+  std::string consistency_ = "l";
   net::TlsOptions tls_;
   bool insecure_transport_ = true;
   std::string trouble_;  ///< with a variable

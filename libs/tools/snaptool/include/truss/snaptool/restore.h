@@ -32,7 +32,9 @@ struct RestoreOptions {
   /// Added to the newest revision, so that watchers never see one twice; with mark_compacted only.
   std::uint64_t bump_revision = 0;
   bool mark_compacted = false;  ///< everything up to the bumped revision counts as compacted
-  unsigned threads = 1;         ///< that check the db
+  /// Derive the IDs from the SHA-256 of `snapshot` and from the bump too, which etcdutl does not.
+  bool ids_from_content = false;
+  unsigned threads = 1;  ///< that check the db
   /// Gives what is made the owner of the directory, or of the nearest one above it that is there.
   /// Null: it stays the caller's.
   tool::Names* names = nullptr;
@@ -79,5 +81,11 @@ Result<std::vector<RestoreOptions>> each_member(const RestoreOptions& options);
 /// *Source:* etcd etcdutl/snapshot/v3_snapshot.go Restore, saveDB, saveWALAndSnap.
 Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
                          const RestoreOptions& options, const Progress& progress = {});
+
+/// Reads and checks the source as restore() does, and returns what restore() would return. Creates
+/// only an unlinked file at `scratch_path`, and only if `options.replay` is set. `options.write_db`
+/// must not be set. *Errors:* those that restore() has for its flags and its source.
+Result<Restored> preview_restore(FileSystem& fs, const RestoreOptions& options,
+                                 const std::string& scratch_path, const Progress& progress = {});
 
 }  // namespace truss::snaptool

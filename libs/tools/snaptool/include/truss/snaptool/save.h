@@ -37,6 +37,7 @@ struct Saved {
 /// compared with the one that the member sends last; only then the file gets its name. A transfer
 /// that broke off leaves nothing; it starts over, at the first end point that answers then, since
 /// the protocol knows no offset: whatever is kept of the first try would come again.
+/// With `from.quorum_key`, the snapshot has every write that was acknowledged before the call.
 /// *Errors:* those of the member; kCorruption if the SHA-256 differs or is missing; I/O.
 /// *Durability:* file and name are on disk when it returns.
 /// *Source:* etcd clientv3/snapshot/v3_snapshot.go Save.

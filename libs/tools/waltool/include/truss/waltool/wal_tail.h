@@ -5,8 +5,8 @@
 
 #include "truss/waltool/evidence.h"
 
-/// Brings a copy of a stopped member's database to the state that the member would serve after a
-/// restart. The "tail" is the part of the WAL after the database's consistent index.
+/// Brings a copy of a stopped member's database to the state that the member would serve as the
+/// only voter. The "tail" is the part of the WAL after the database's consistent index.
 /// Thread: one that may block.
 namespace truss::waltool {
 
@@ -16,16 +16,16 @@ struct TailPlan {
 
   raft::Index applied{};  ///< the database's consistent index
   raft::Index last{};     ///< the last entry to apply, or `applied` if there is none
-  /// The number of intact entries after `last`. Only other members know whether they are committed.
+  /// How many of the last entries to apply are not known to be committed. They may have been
+  /// acknowledged, which only other members know.
   std::uint64_t undecided = 0;
-  std::string problem{};  ///< why other acknowledged writes may be missing; empty if none can be
-  /// The last entry that is known to be committed, even if it cannot be applied.
-  raft::Index committed{};
+  /// Why the WAL cannot be applied without losing acknowledged writes; empty if it can.
+  std::string problem{};
 };
 
-/// Selects the entries that are known to be committed or, for the only voter of a cluster, all
-/// intact entries. The selection ends before the first corrupt or missing entry, and is empty if
-/// the database belongs to another WAL. `evidence.db` must be set. Does no I/O.
+/// Selects all intact entries. A torn write that a crash has left at the end of the WAL is no
+/// problem, and neither is a corrupt entry that the database has applied. `evidence.db` must be
+/// set. Does no I/O.
 TailPlan plan_tail(const Evidence& evidence);
 
 struct WalTail {
