@@ -290,7 +290,8 @@ void add_history(tool::Command& root, Session& session) {
   log_command
       .describe(
           "On a terminal, each entry has its log index, which is its position in the WAL, and the "
-          "revision that it created. Other commands, such as `snapctl undelete --rev`, need the "
+          "revision that it created. Other commands, such as `snapctl undelete --deleted-at`, need "
+          "the "
           "revision. It is shown as \"-\" if the entry changed nothing or the database does not "
           "reveal it, and --follow omits it. In a pipe, the columns are the raft term, the log "
           "index, the entry's type and the operation.")

@@ -1,5 +1,8 @@
+#include <algorithm>
+#include <iterator>
 #include <memory>
 #include <ostream>
+#include <utility>
 
 #include "session.h"
 #include "truss/tool/exit_code.h"
@@ -44,43 +47,42 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
 struct Repairer {
   using Steps = std::vector<std::string>;
 
-  /// Replaces a refusal with a repair that gives up the lost entries, and counts those entries.
-  /// Returns false if there is no such repair.
-  Result<bool> plan_discard(const waltool::Evidence& evidence, waltool::Judgement& judgement) {
+  /// Replaces a refusal with a repair that gives up the lost entries. Returns a line that counts
+  /// those entries, or an empty string if there is no such repair.
+  Result<std::string> plan_discard(const waltool::Evidence& evidence,
+                                   waltool::Judgement& judgement) {
     // The member's own repair would leave the records after the cut in the WAL.
     if (waltool::is_cut_without_database(evidence) && evidence.faults.front().resumed) {
-      TRUSS_ASSIGN(const bool planned, plan_torn_discard(evidence, judgement));
-      if (planned) return true;
+      TRUSS_ASSIGN(std::string loss, plan_torn_discard(evidence, judgement));
+      if (!loss.empty()) return loss;
     }
     if (!waltool::may_discard_lost(evidence, judgement))
       return plan_torn_discard(evidence, judgement);
     TRUSS_ASSIGN(const auto where, session.locate(options.dir));
     const auto forced = waltool::forecast_member(session.files, session.environment.process, where,
                                                  evidence, {true, !options.v2_phase.empty()});
-    if (!forced) return false;
+    if (!forced) return std::string();
     if (forced->outcome == waltool::Outcome::kRefuses)
       return fail(Code::kFailedPrecondition, forced->detail);
-    TRUSS_TRY(count_discarded(evidence, judgement, forced->last_index));
     judgement.repair.kind = waltool::RepairKind::kRecover;
-    return true;
+    return waltool::describe_discarded(session.files, where, evidence, judgement,
+                                       forced->last_index);
   }
 
   /// Works like plan_discard(), for a repair that ends the WAL where a member would.
-  Result<bool> plan_torn_discard(const waltool::Evidence& evidence, waltool::Judgement& judgement) {
+  Result<std::string> plan_torn_discard(const waltool::Evidence& evidence,
+                                        waltool::Judgement& judgement) {
     const auto torn = waltool::discard_torn_write(evidence, judgement);
-    if (!torn) return false;
-    TRUSS_TRY(count_discarded(evidence, judgement, torn->repair.last));
-    judgement = *torn;
-    return true;
+    if (!torn) return std::string();
+    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+    const waltool::Judgement refused = std::exchange(judgement, *torn);
+    return waltool::describe_discarded(session.files, where, evidence, refused, torn->repair.last);
   }
 
-  Result<> count_discarded(const waltool::Evidence& evidence, const waltool::Judgement& judgement,
-                           raft::Index kept) {
-    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-    TRUSS_ASSIGN(const std::string count,
-                 waltool::describe_discarded(session.files, where, evidence, judgement, kept));
-    warn(console, {count});
-    return {};
+  /// Returns a line that offers --discard-lost instead of a refusal, if that flag would help.
+  Steps offer_discard(const waltool::Evidence& evidence, waltool::Judgement refused) {
+    const std::string loss = plan_discard(evidence, refused).value_or("");
+    return loss.empty() ? Steps() : Steps{"a repair is possible with a loss: " + loss};
   }
 
   /// Makes the checks that precede any change, so that a dry run makes them too.
@@ -102,7 +104,10 @@ struct Repairer {
     TRUSS_ASSIGN(const auto where, session.locate(options.dir));
     TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(options.dir, console));
     auto rest = waltool::judge(repaired);
-    if (discards) TRUSS_TRY(plan_torn_discard(repaired, rest));
+    if (discards) {
+      TRUSS_ASSIGN(const std::string loss, plan_torn_discard(repaired, rest));
+      if (!loss.empty()) warn(console, {loss});
+    }
     if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
     TRUSS_TRY(check(where, repaired, rest));
     TRUSS_ASSIGN(const auto more,
@@ -202,12 +207,14 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   Repairer repairer{session, options, console};
   if (!options.backup.empty()) return repairer.from_backup(where, evidence);
   auto judgement = waltool::judge(evidence);
-  bool discards = false;
+  std::string loss;
   if (options.discard_lost) {
-    TRUSS_ASSIGN(discards, repairer.plan_discard(evidence, judgement));
+    TRUSS_ASSIGN(loss, repairer.plan_discard(evidence, judgement));
   }
+  const bool discards = !loss.empty();
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   if (!refused) TRUSS_TRY(repairer.check(where, evidence, judgement));
+  if (discards) warn(console, {loss});
   // The repaired or restored files no longer show what was in doubt.
   if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
   if (judgement.verdict != waltool::Verdict::kClean && !evidence.examination.unchecked.empty())
@@ -215,6 +222,8 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
   if (options.dry_run || refused) {
     auto steps = waltool::repair_steps(where, evidence, judgement);
+    if (refused)
+      std::ranges::copy(repairer.offer_discard(evidence, judgement), std::back_inserter(steps));
     auto [notes, next] = session.advise(options.dir, evidence, judgement);
     steps.insert(steps.end(), notes.begin(), notes.end());
     if (discards) next += " --discard-lost";

@@ -69,7 +69,10 @@ def test_the_entries_before_a_lost_one_are_kept(lab, offline):
     fsck = walctl("fsck", member.data, code=12)
     walctl("repair", member.data, code=5)
     if offline:
-        assert [command.split()[1] for command, _ in follow(lab, fsck)] == ["repair", "reset-members"]
+        count = "(entries: 2, readable writes to keys: 1, unreadable: 1)"
+        assert count in walctl("repair", "--discard-lost", "--dry-run", member.data).err
+        steps = follow(lab, fsck)
+        assert [command.split()[1] for command, _ in steps] == ["repair", "reset-members"] and count in steps[0][1].err
     flags = [] if offline else re.search(r"once with (.*)\. That can keep more", fsck.out)[1].split()
     assert member.start(*flags).count() == 5 and member.revision() > 1_000_000_000
 
@@ -116,7 +119,8 @@ def test_a_repairable_database_is_not_salvaged_if_the_wal_reaches_further(lab):
     flip_every_copy(member.db, b"value 55")
     flip_every_copy(member.wal_files[-1], b"needle-value")
     assert member.launch().wait() == 1 and "--force-new-cluster" in member.last_line
-    assert [command.split()[1] for command, _ in follow(lab, walctl("fsck", member.data, code=13))] == ["repair", "reset-members"]
+    steps = follow(lab, walctl("fsck", member.data, code=13))
+    assert [command.split()[1] for command, _ in steps] == ["repair", "reset-members"] and "(entries: 1," in steps[0][1].err
     assert (member.start().count(), member.get("key55")) == (110, "value 55") and member.revision() > 1_000_000_000
 
 

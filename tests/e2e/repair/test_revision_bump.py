@@ -1,11 +1,13 @@
-"""No recovery with --bump-revision and --mark-compacted reuses a revision or changes the outcome of a logged request."""
+"""No recovery that raises the revision reuses a revision or changes the outcome of a logged request."""
 import json
+import os
 import shutil
 
 import pytest
 
 from e2e.repair.directories import QUICK
-from harness import ETCD, TRUSS, etcd, snapctl, truss, walctl
+from harness import ETCD, TRUSS, etcd, run, snapctl, truss, walctl
+from harness.faults import SmallDisk
 from harness.plugin import EVERY_RELEASE
 from harness.polling import wait_for
 
@@ -50,7 +52,7 @@ def remember(member, *flags, **options):
 def recover(member, method):
     if method == "force":
         return member.start("--force-new-cluster", *BUMP)
-    assert remember(member, *BUMP).err == ""
+    assert remember(member).err.count("\n") == 1
     walctl("fsck", member.data)
     return member.start()
 
@@ -103,7 +105,7 @@ def test_copies_become_identical_members_of_etcd_and_truss(lab, release):
     for member in cluster:
         shutil.copytree(old.data, member.data)
         member.initial_cluster = cluster.initial_cluster
-        remember(member, *BUMP)
+        remember(member)
     cluster.start()
     assert [state(member) for member in cluster] == [keys] * 3
     cluster[0].put("after", "recovery")
@@ -137,13 +139,48 @@ def test_different_bumps_give_different_clusters_and_undo_restores_the_database(
     assert (state(member.start()), member.revision()) == (keys, revision)
 
 
-def test_recoveries_without_a_bump_warn(lab):
+def test_a_forced_start_without_a_bump_warns(lab):
     member = lab.member(TRUSS, *QUICK)
     member.put("key")
     member.restart("--force-new-cluster").wait_for_log(WARNING)
+
+
+def test_a_full_disk_leads_to_keep_revisions(lab):
+    source = lab.member(TRUSS, *QUICK)
+    for number in range(3):
+        source.put(f"key{number}", "v" * 10**6)
+    source.stop()
+    disk = SmallDisk(lab, lab.unique_path("disk"), 100, "tmpfs")
+    member = lab.member(TRUSS, *QUICK, data=disk.path / "data", start=False)
+    run("cp", "-a", "--sparse=always", source.data, member.data)
+    with (disk.path / "filler").open("wb") as filler:
+        os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk.path).free - 10**6)
+    files = sorted(member.data.rglob("*"))
+    error = remember(member, code=3).err
+    assert "--keep-revisions" in error and "remembering" not in error and sorted(member.data.rglob("*")) == files
+    assert remember(member, "--keep-revisions").err == ""
+    (disk.path / "filler").unlink()
+    assert (member.start().count(), member.revision()) == (3, 4)
+
+
+def test_a_dry_run_has_the_ids_and_the_refusals_of_the_real_run(lab):
+    member = lab.member(TRUSS, *QUICK)
     member.stop()
-    assert WARNING in snapctl("restore", member.data, "--data-dir", lab.dir / "restored").err
-    assert WARNING in remember(member).err
+    planned = remember(member, "--dry-run", "-o", "json")
+    assert f"raised by {BILLION}" in planned.err
+    assert remember(member, "-o", "json").json["clusterId"] == planned.json["clusterId"]
+    assert remember(member, "--dry-run", code=5).err == remember(member, code=5).err
+
+
+def test_equal_wals_with_different_keys_give_different_clusters(lab):
+    source, clusters = lab.member(TRUSS, *QUICK, start=False), set()
+    for value in "ab":
+        source.start().put("key", value)
+        source.stop()
+        member = lab.member(TRUSS, name="default", start=False)
+        snapctl("restore", source.data, "--keep-revisions", "--data-dir", member.data)
+        clusters.add(walctl("reset-members", member.data, "--initial-cluster=new=http://127.0.0.1:1", "-o", "json").json["clusterId"])
+    assert len(clusters) == 2
 
 
 @pytest.mark.parametrize("flags, message", [
@@ -161,7 +198,7 @@ def test_survey_admits_what_it_cannot_know(lab):
     cluster.assert_same_hashes()
     cluster.stop()
     alone = walctl("survey", cluster[0].data).out
-    assert "an unknown number of later writes" in alone and " ".join(BUMP) in alone
+    assert "an unknown number of later writes" in alone and "walctl reset-members" in alone
     assert "unknown" not in walctl("survey", cluster[0].data, cluster[1].data).out
 
 
@@ -169,7 +206,7 @@ def test_survey_admits_what_it_cannot_know(lab):
 def test_a_crash_while_the_database_is_replaced_can_be_undone_after_a_failed_start(lab, kind):
     member = lab.member(truss("3.4"), *QUICK)
     keys, revision = crash_with_unapplied_entries(member)
-    remember(member, *BUMP)
+    remember(member)
     member.db.rename(member.db.with_name("db.remembering"))
     member.wal_files[0].rename(member.wal_files[0].with_name("0000000000000000-ffffffffffffffff.wal"))
     member.kind = kind

@@ -1,11 +1,13 @@
 """Without a sync record, a sole voter and walctl tell a truncated WAL from a torn write. In doubt, only walctl refuses."""
 import os
+import re
 import shutil
 
 import pytest
 
 from e2e.repair.damaged import SECTOR, WAL_BYTES
 from e2e.repair.directories import PAGE, QUICK, TORN_RECORD, DataDir, put_keys
+from e2e.repair.next_commands import next_command
 from e2e.tools.test_cut_replays_wal import killed_after
 from harness import ETCD, TRUSS, wait_for, walctl
 from harness.faults import overwrite
@@ -51,8 +53,11 @@ def test_a_later_snapshot_stops_the_member_until_the_operator_accepts_the_loss(l
     LOSSES[loss](data)
     kept = data.wal.read_bytes().count(b"value ")
     member, discarded = refusing_member(lab, data), data.copy(lab.dir / "discarded")
-    walctl("repair", "--discard-lost", discarded.path)
-    assert lab.member(TRUSS, *QUICK, data=discarded.path).count() == kept
+    repair = walctl("repair", "--discard-lost", discarded.path)
+    assert f"discards entries {entry} to" in repair.err and not next_command(repair)
+    flags = re.search("start a Truss member once with (.*)", repair.out)[1].split()
+    recovered = lab.member(TRUSS, *QUICK, data=discarded.path, start=False).start(*flags)
+    assert recovered.count() == kept and recovered.revision() > 1_000_000_000
     assert member.start(*FORCE).count() == kept
     member.stop()
     assert data.verdict() == "CLEAN" and member.start().count() == kept
@@ -110,7 +115,7 @@ def test_a_hard_state_of_level_3_6_proves_that_entries_were_not_torn(lab):
 
 def check_only_walctl_refuses(lab, data, kept, kind=ETCD):
     repaired = data.copy(lab.dir / "repaired")
-    walctl("repair", repaired.path, code=5)
+    assert "--discard-lost discards entries" in walctl("repair", repaired.path, code=5).out
     assert repaired.wal.read_bytes() == data.wal.read_bytes()
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == kept
     assert "discards entries" in walctl("repair", "--discard-lost", repaired.path).err

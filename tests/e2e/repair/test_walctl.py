@@ -44,10 +44,10 @@ def kind(request, release):
 
 
 def remember(old, member, *flags):
-    """Gives `member` a copy of the old directory, with the membership of its own cluster."""
+    """Gives `member` a copy of the old directory, with the membership of its own cluster and the old revisions."""
     old.copy(member.data)
     member.initial_state = "existing"
-    walctl("reset-members", "--initial-cluster", member.initial_cluster or f"{member.name}={member.peer_url}", *flags, member.data)
+    walctl("reset-members", "--initial-cluster", member.initial_cluster or f"{member.name}={member.peer_url}", "--keep-revisions", *flags, member.data)
     return member
 
 
@@ -129,7 +129,7 @@ def test_remember_needs_almost_no_disk_space_for_a_large_database(lab):
 
     for member.kind in ETCD, TRUSS:
         used = disk_usage()
-        walctl("reset-members", "--initial-cluster", f"s1={member.peer_url}", member.data, timeout=900)
+        walctl("reset-members", "--initial-cluster", f"s1={member.peer_url}", "--keep-revisions", member.data, timeout=900)
         assert disk_usage() - used < 1_000_000
         member.launch().wait_serving(900)
         assert (member.hash_kv(), member.get("late20")) == (before, "value 20")

@@ -1,7 +1,7 @@
-"""Truss has no v2 store. It deletes the v2 keys of etcd only if --v2-deprecation permits that."""
+"""Truss has no v2 store. The member and walctl delete the v2 keys of etcd only if --v2-deprecation permits that."""
 import pytest
 
-from harness import ETCD, truss, wait_for
+from harness import ETCD, truss, wait_for, walctl
 from harness.faults import overwrite
 
 PERMISSIONS = ["--v2-deprecation=write-only-drop-data", "--v2-deprecation=write-only-skip-check"]
@@ -37,6 +37,8 @@ def test_the_member_refuses_v2_keys_until_it_may_delete_them(lab, place, permiss
     snapshots = set(member.data.glob("member/snap/*.snap"))
     wait_for(lambda: any(b"network" not in path.read_bytes() for path in snapshots | set(member.data.glob("member/snap/*.snap"))), "a snapshot")
     assert member.restart().count() == 20
+    member.stop()
+    walctl("reset-members", member.data, f"--initial-cluster={member.name}={member.peer_url}")
 
 
 def test_a_repair_of_the_wal_deletes_no_v2_key(lab):
@@ -48,6 +50,24 @@ def test_a_repair_of_the_wal_deletes_no_v2_key(lab):
     assert member.launch().wait() == 1 and ADVICE in member.last_line
     assert member.wal_files == [wal]
     assert member.start(PERMISSIONS[0]).count() == 20
+
+
+@pytest.mark.parametrize("place", ["WAL", "snapshot"])
+@pytest.mark.parametrize("command", ["repair", "reset-members"])
+def test_walctl_refuses_to_delete_v2_keys_until_it_may(lab, command, place):
+    member = etcd_with_v2_key(lab, place)[0]
+    member.stop()
+    words = [command, member.data]
+    if command == "repair":
+        overwrite(member.wal_files[-1], member.wal_files[-1].read_bytes().index(b"key10"), b"KEY")
+    else:
+        words.append(f"--initial-cluster={member.name}={member.peer_url}")
+    files = sorted(member.data.rglob("*"))
+    for flags in [], ["--dry-run"]:
+        assert PERMISSIONS[0] in walctl(*words, *flags, code=5).err and sorted(member.data.rglob("*")) == files
+    walctl(*words, PERMISSIONS[0])
+    member.kind = truss("3.4")
+    assert member.start().count() == 20
 
 
 def test_a_member_that_joins_a_cluster_with_v2_keys_stops(lab):

@@ -1,4 +1,5 @@
 """The reading commands report the input that they could not read, and what they did not search."""
+import re
 import shutil
 
 import pytest
@@ -56,7 +57,8 @@ def test_an_undecodable_record_is_not_called_absent(lab):
     overwrite(data / "member/snap/db", b"\n\x06/app/b", b"\x0f\x06/app/b")
     assert "cannot be decoded" in boltctl("dump", data, "key", "--prefix=/app/b", code=1).err
     assert "cannot be decoded" in boltctl("get", data, "key", "/app/b", code=4).err
-    assert "cannot be read" in boltctl("scan", data, "--prefix=/app/b").err
+    assert "cannot be read" in boltctl("scan", data, "--prefix=/app/b", code=1).err
+    assert "figures for keys may be wrong" in boltctl("top", data, code=1).err
     assert "revisions" in walctl("history", data, "/app/a").err
 
 
@@ -64,7 +66,7 @@ def test_a_key_with_a_corrupt_byte_is_not_called_absent(data):
     overwrite(data / "member/snap/db", b"/app/b", b"/app/x")
     for command, *words in ["dump"], ["keys", "key", "--prefix=/app/b"], ["get", "key", "/app/b"]:
         assert "checksum mismatch" in boltctl(command, data, *words, code=4).err
-    assert "may be wrong" in boltctl("scan", data, "--prefix=/app/b").err
+    assert "may be wrong" in boltctl("scan", data, "--prefix=/app/b", code=1).err
 
 
 def test_a_corrupt_page_is_reported(data):
@@ -72,7 +74,7 @@ def test_a_corrupt_page_is_reported(data):
     with (data / "member/snap/db").open("r+b") as file:
         file.seek(page * boltctl("info", data, "-o", "json").json["pageSize"])
         file.write(bytes(64))
-    assert "omits" in boltctl("scan", data).err
+    assert "omits" in boltctl("scan", data, code=1).err
     assert "omits" in boltctl("plot", data, code=1).err
 
 
@@ -81,6 +83,16 @@ def test_a_corrupt_wal_record_is_reported(data):
     for command, *words in ["dump"], ["log"], ["top"], ["history", "/app/b"]:
         assert "may lack entries" in walctl(command, data, *words, code=1).err
     assert "cannot follow" in walctl("log", "-f", data, code=4).err
+
+
+def test_entries_that_the_wal_no_longer_has_are_reported(lab, data):
+    walctl("reset-members", "--initial-cluster=new=http://127.0.0.1:1", data)
+    member = lab.member(TRUSS, data=data)
+    member.put("later")
+    member.stop()
+    for command in "dump", "log":
+        late = walctl(command, data, "--from-index=1", code=1)
+        assert "later" in late.out and walctl(command, data, *re.search(r"(--from-index \d+) selects", late.err)[1].split()).out == late.out
 
 
 def test_walctl_searches_every_request(original):

@@ -103,17 +103,51 @@ def test_a_page_that_the_wal_restores_is_not_reported_as_lost(lab, data):
     assert "revisions missing" not in walctl("repair", data.path, "--backup", lab.dir / "salvaged.db").err
 
 
-def test_an_incomplete_salvage_is_reported_by_the_repair_that_uses_it(lab, data):
+def test_an_incomplete_salvage_repairs_a_member_only_if_the_loss_is_accepted(lab, data):
     zero_pages_with(data, b"value-030-")
     report = walctl("fsck", data.path, "-o", "json", code=13).json
     assert "lostRanges" not in report and report["next"].startswith("boltctl salvage")
     salvage = boltctl("salvage", data.path, "--to", lab.dir / "salvaged.db", "-o", "json", code=1)
     [[first, last]] = salvage.json["missingRevisions"]
     assert salvage.json["openGaps"] == 1 and "not recovered" in salvage.out
-    assert f"compaction: {first} to {last};" in walctl("repair", data.path, "--backup", lab.dir / "salvaged.db", "--dry-run").err
+    repair, before = ["repair", data.path, "--backup", lab.dir / "salvaged.db"], data.db.read_bytes()
+    for flags in [], ["--dry-run"]:
+        error = walctl(*repair, *flags, code=5).err
+        assert f"compaction: {first} to {last};" in error and "--discard-lost" in error and data.db.read_bytes() == before
     data.db.unlink()
     assert walctl("fsck", data.path, "-o", "json", code=12).json["lostRanges"] == []
-    assert f"compaction: {first} to {last};" in walctl("repair", data.path, "--backup", lab.dir / "salvaged.db").err
+    accepted = walctl(*repair, "--discard-lost")
+    assert f"gives up: {last - first + 1})" in accepted.err and type_in(lab, next_command(accepted)).code == 0
+    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120 - (last - first + 1)
+
+
+def test_an_incomplete_salvage_never_becomes_the_database_of_a_member_with_peers(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, flags=QUICK)
+    member = cluster.leader()
+    put_numbered(member, range(40))
+    cluster.stop()
+    data, corrupt = DataDir(member.data), lab.dir / "corrupt.db"
+    shutil.copy(data.db, intact := lab.dir / "intact.db")
+    zero_pages_with(data, b"value-020-")
+    data.db.rename(corrupt)
+    boltctl("salvage", corrupt, "--to", lab.dir / "salvaged.db", code=1)
+    assert "differ from its peers" in walctl("repair", data.path, "--backup", lab.dir / "salvaged.db", "--discard-lost", code=5).err
+    walctl("repair", data.path, "--backup", intact)
+
+
+@pytest.mark.parametrize("kind", [TRUSS, ETCD], ids=str)
+def test_the_revisions_that_a_recovery_has_skipped_are_not_missing(lab, kind):
+    member = lab.member(kind, *QUICK)
+    put_numbered(member, range(3))
+    member.stop()
+    walctl("reset-members", member.data, f"--initial-cluster={member.name}={member.peer_url}")
+    member.start().put("before")
+    snapctl("save", backup := lab.dir / "backup.db", "--endpoints", member.endpoint)
+    member.put("after")
+    member.stop()
+    member.db.unlink()
+    walctl("repair", member.data, "--backup", backup)
+    assert member.start().count() == 5
 
 
 def test_repair_rolls_back_a_torn_transaction_and_trims_a_torn_write(lab, data):

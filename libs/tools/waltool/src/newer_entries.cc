@@ -59,7 +59,7 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
   const bool commits_rarely = exists(fs, member.wal_location());
   if (!member.wal.empty() || !commits_rarely) return {};
   return "the member's WAL is not in its data directory; if the member was not stopped cleanly, "
-         "the database can lack the last five seconds of acknowledged writes";
+         "the database can lack the last acknowledged writes";
 }
 
 }  // namespace truss::waltool
