@@ -18,10 +18,10 @@ class TestRecovery(Scenario):
     def lose_the_quorum(self):
         for machine in self.others:
             machine.shell("systemctl stop truss-member; rm -r /var/lib/truss/default")
-        self.m1.follow("recovery-copy")
+        self.m1.follow("recovery-save", "recovery-copy")
 
     def test_snapctl(self):
-        self.m1.follow("snapctl-prepare", "snapctl-status", "snapctl-extract", "snapctl-diff", "snapctl-undelete-preview")
+        self.m1.follow("snapctl-prepare", "snapctl-status", "snapctl-extract", "snapctl-diff", "snapctl-serializable", "snapctl-undelete-preview")
         assert self.m1.value("/app/owner") == ""
         self.m1.follow("snapctl-undelete")
         assert (self.m1.value("/app/owner"), self.m1.value("/app/color")) == ("alice", "green")
@@ -41,7 +41,7 @@ class TestRecovery(Scenario):
         assert self.others[1].value("/app/owner") == "alice"
 
     def test_save_and_restore(self):
-        self.m1.follow("save", "snapshot-verify")
+        self.m1.follow("save", "snapshot-verify", "restore-check")
         self.m1.shell("etcdctl put /app/owner mallory")
         for machine in self.others:
             self.m1.send(machine, "backup.db")

@@ -44,7 +44,8 @@ def check_tools_warn(lab, member, source, warning):
 def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     member, _ = killed_member(lab)
     shutil.move(member.data / "member/wal", lab.unique_path("wal-dir"))
-    check_tools_warn(lab, member, member.data, "the database can lack the last five seconds")
+    check_tools_warn(lab, member, member.db, "the database can lack the last five seconds")
+    assert "pass --wal-dir" in snapctl("status", member.data, code=5).err
     assert "last five seconds" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged").err
 
 

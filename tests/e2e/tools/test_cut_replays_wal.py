@@ -87,7 +87,7 @@ def test_the_result_serves_what_a_restart_serves(lab, kind):
     snapctl("diff", snapshot, lab.dir / "piped.db")
     copies = [lab.member(kind, *QUICK, start=False) for _ in range(2)]
     for copy, source in zip(copies, (snapshot, member.data)):
-        assert snapctl("restore", source, *copy.identity_flags, "-o", "json").json["revision"] == cut.json["revision"]
+        assert snapctl("restore", source, *copy.identity_flags, "--keep-revisions", "-o", "json").json["revision"] == cut.json["revision"]
     assert files_of(member.data) == before and list(scratch.iterdir()) == [foreign]
     expected = served(member.start())
     assert int(expected[1]) == cut.json["revision"] and member.get("final") == "acknowledged"
@@ -96,7 +96,7 @@ def test_the_result_serves_what_a_restart_serves(lab, kind):
 
 
 @pytest.mark.parametrize("kind", [truss("3.4"), ETCD], ids=str)
-def test_a_member_of_three_keeps_committed_entries_and_reports_the_others(lab, kind):
+def test_a_member_of_three_keeps_its_undecided_entries(lab, kind):
     cluster = lab.cluster(kind, kind, kind, flags=["--backend-batch-interval=1h"] * kind.is_truss)
     leader = cluster.leader()
     put_keys(leader)
@@ -108,10 +108,10 @@ def test_a_member_of_three_keeps_committed_entries_and_reports_the_others(lab, k
         wait_for(lambda: "undecided" in walctl("log", leader.data).out, "the entry to reach the WAL")
         leader.kill()
     cut = snapctl("cut", leader.data, lab.dir / "cut.db", "-o", "json")
-    assert cut.json["undecidedEntries"] == 1 and "left out 1 WAL entry of unknown fate" in cut.err
-    assert keys_in(lab.dir / "cut.db") == {"last", *(f"key{number}" for number in range(20))}
-    assert "unknown fate" in snapctl("diff", leader.data, lab.dir / "cut.db").err
-    assert "unknown fate" in snapctl("restore", leader.data, "--data-dir", lab.dir / "restored").err
+    assert cut.json["undecidedEntries"] == 1 and "kept 1 WAL entry" in cut.err
+    assert "kept 1 WAL entry" in snapctl("restore", leader.data, "--data-dir", lab.dir / "restored").err
+    for source in leader.data, lab.dir / "cut.db", lab.dir / "restored":
+        assert keys_in(source) == {"last", "undecided", *(f"key{number}" for number in range(20))}
 
 
 def test_a_database_from_the_leader_is_used_if_the_wal_records_it(lab):
@@ -125,12 +125,15 @@ def test_a_database_from_the_leader_is_used_if_the_wal_records_it(lab):
     follower.start("--snapshot-count=1000").put("after", "snapshot")
     follower.stop()
     follower.db.write_bytes(outdated)
-    assert MISSING in snapctl("cut", follower.data, lab.dir / "cut.db").err
+    assert MISSING in snapctl("cut", follower.data, lab.dir / "cut.db", code=4).err
     index = max(int(path.stem.partition("-")[2], 16) for path in follower.db.parent.glob("*.snap"))
     follower.db.with_name(f"{index:016x}.snap.db").write_bytes(received)
     assert snapctl("cut", follower.data, lab.dir / "cut.db").err == ""
     snapctl("restore", follower.data, "--data-dir", lab.dir / "restored")
     assert keys_in(lab.dir / "cut.db") == keys_in(lab.dir / "restored") == keys_in(follower.data) == set(leader.items())
+    unrecorded = follower.db.with_name(f"{index + 1000:016x}.snap.db")
+    unrecorded.write_bytes(received)
+    assert f"name {unrecorded}" in snapctl("get", follower.data, code=5).err
 
 
 @pytest.fixture(scope="module")
@@ -146,25 +149,45 @@ def last_value_in(wal):
     return wal.read_bytes().index(LAST_VALUE.encode())
 
 
-# Each case changes the only WAL segment, and has the number of keys that remain.
+# Each case changes the only WAL segment, and has the exit code.
 DAMAGE = {
-    "torn": (lambda wal: os.truncate(wal, last_value_in(wal) + 100), 21),
-    "corrupt entry": (lambda wal: flip_bit(wal, wal.read_bytes().index(b"key10")), 11),
-    "garbage": (lambda wal: overwrite(wal, 0, b"x" * (1 << 16)), 1),
-    "elsewhere": (lambda wal: shutil.rmtree(wal.parent), 1),
+    "torn": (lambda wal: os.truncate(wal, last_value_in(wal) + 100), 4),
+    "corrupt entry": (lambda wal: flip_bit(wal, wal.read_bytes().index(b"key10")), 4),
+    "garbage": (lambda wal: overwrite(wal, 0, b"x" * (1 << 16)), 4),
+    "elsewhere": (lambda wal: shutil.rmtree(wal.parent), 5),
 }
 
 
 @pytest.mark.parametrize("name", DAMAGE)
-def test_a_damaged_wal_gives_its_intact_beginning_and_a_warning(lab, killed, name):
-    damage, keys = DAMAGE[name]
-    data = shutil.copytree(killed.data, lab.dir / "data")
+def test_a_wal_that_cannot_be_applied_is_an_error(lab, killed, name):
+    damage, code = DAMAGE[name]
+    data, made = shutil.copytree(killed.data, lab.dir / "data"), lab.dir / "made"
     damage(next(data.glob("member/wal/*.wal")))
-    for words in ["cut", data, lab.dir / "cut.db"], ["restore", data, "--data-dir", lab.dir / "restored"]:
-        result = snapctl(*words, "-o", "json")
-        assert MISSING in result.err and result.json["walWarning"] in result.err
-        assert len(keys_in(words[-1])) == keys
-    assert keys_in(data) == keys_in(lab.dir / "cut.db")
+    restore = ["restore", data, "--data-dir", made]
+    for words in (["cut", data, made], ["cut", data, made, "--in-use"], ["cut", data, "-"], restore, [*restore, "--dry-run"], ["diff", data, data],
+                  *([command, data] for command in ("get", "history", "status", "hashkv"))):
+        result = snapctl(*words, code=code)
+        assert MISSING in result.err and f"name {data}/member/snap/db" in result.err and not result.out and not made.exists()
+    snapctl("cut", data / "member/snap/db", made)
+    assert keys_in(made) == {"early"}
+
+
+def test_corruption_in_entries_that_the_database_has_applied_is_no_error(lab, killed):
+    data = shutil.copytree(killed.data, lab.dir / "data")
+    wal = next(data.glob("member/wal/*.wal"))
+    flip_bit(wal, wal.read_bytes().index(b"early"))
+    assert len(keys_in(data)) == 22
+
+
+def test_copies_of_a_directory_get_the_same_ids_only_with_the_same_wal(lab, killed):
+    def cluster_of(source, *flags):
+        return snapctl("restore", source, "--data-dir", lab.unique_path("restored"), *flags, "-o", "json").json["clusterID"]
+    copy = lab.member(TRUSS, *QUICK, data=shutil.copytree(killed.data, lab.dir / "copy"), start=False)
+    assert cluster_of(killed.data) == cluster_of(copy.data) == cluster_of(killed.data, "--dry-run")
+    copy.start().put("later")
+    copy.kill()
+    shutil.copy(killed.db, copy.db)
+    assert cluster_of(killed.data) != cluster_of(copy.data)
 
 
 def test_a_wal_next_to_the_member_directory_is_found(lab, killed):
@@ -176,8 +199,8 @@ def test_a_wal_next_to_the_member_directory_is_found(lab, killed):
 def test_without_a_replay_the_result_is_the_copy_of_the_database_file(lab, killed):
     plain = snapctl("cut", killed.db, lab.dir / "plain.db", "-o", "json").json
     assert "replayedEntries" not in plain and keys_in(lab.dir / "plain.db") == {"early"}
-    result = snapctl("cut", killed.data, lab.dir / "cut.db", "--in-use", "-o", "json")
-    assert MISSING in result.err and "--in-use" in result.err and result.json["sha256"] == plain["sha256"]
+    # The member is not running, so --in-use has nothing to accept.
+    assert snapctl("cut", killed.data, lab.dir / "cut.db", "--in-use").err == "" and len(keys_in(lab.dir / "cut.db")) == 22
     assert keys_in(killed.db) == {"early"} and snapctl("verify", killed.data, "-o", "json").json["liveKeys"] == 1
 
 
@@ -197,7 +220,7 @@ def test_every_reader_applies_a_separate_wal(lab, killed):
     assert "either data directory" in snapctl("diff", data, shutil.copytree(data, lab.dir / "twin"), *flags, code=2).err
     assert "--wal-dir must name" in snapctl("get", data, "--wal-dir", lab.dir / "mistyped", code=3).err
     assert "next: snapctl cut" in snapctl("restore", data, "--data-dir", lab.dir / "restored", *flags, code=5).err
-    assert "pass --wal-dir" in snapctl("diff", data, killed.db).err  # It has seen no entry, so it exits with 0.
+    assert "pass --wal-dir" in snapctl("diff", data, killed.db, code=5).err
 
 
 @pytest.mark.asan
@@ -207,11 +230,8 @@ def test_only_a_reader_with_entries_to_apply_needs_a_temporary_directory(lab, ki
     snapctl("restore", killed.data, "--all-members", "--data-dir", restored, "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2", env=env)
     for name in "ab":
         assert snapctl("diff", cut, restored / f"{name}.etcd", "--touched", env=env).err == ""
-    reader = snapctl("get", killed.data, "--keys-only", env=env)
-    assert reader.lines == ["early"] and MISSING in reader.err and "--scratch" in reader.err
-    assert "could not be applied" in snapctl("diff", killed.db, killed.data, env=env, code=3).err
-    snapctl("diff", killed.db, killed.data, "--rev=2", env=env)
-    snapctl("diff", killed.data, cut, env=env, code=1)
+    reader = snapctl("get", killed.data, "--keys-only", env=env, code=3)
+    assert not reader.out and str(killed.data) in reader.err and "--scratch" in reader.err and "snapctl-" not in reader.err.partition("absent")[2]
 
 
 def test_the_result_holds_no_value_that_the_replay_has_compacted(lab):
@@ -241,7 +261,7 @@ def test_a_restored_member_needs_no_database_commit(lab, killed, kind):
     assert "may come from another history" in snapctl("cut", member.data, lab.dir / "cut.db").err
     assert keys_in(member.data) == {"early", "new"}
     # A second restore has a WAL of its own, so a member rejects that of the first.
-    assert "does not belong" in snapctl("get", again, "new", "--wal-dir", member.data / "member/wal", code=1).err
+    assert "does not belong" in snapctl("get", again, "new", "--wal-dir", member.data / "member/wal", code=4).err
     snapctl("diff", lab.dir / "cut.db", member.start().endpoint, "--touched")
 
 
@@ -251,7 +271,7 @@ def test_the_wal_of_another_history_is_not_applied(lab, killed):
     other.stop()
     data = shutil.copytree(killed.data, lab.dir / "data")
     shutil.copy(other.db, data / "member/snap/db")
-    assert "does not belong" in snapctl("cut", data, lab.dir / "cut.db").err and keys_in(lab.dir / "cut.db") == {"other"}
+    assert "does not belong" in snapctl("cut", data, lab.dir / "cut.db", code=4).err
 
 
 @pytest.mark.isolated
@@ -261,9 +281,10 @@ def test_a_volume_that_fills_up_during_the_replay(lab):
             revision = member.put(f"large{number}", "x" * 1_000_000)
         member.call("kv/compaction", revision=revision)
     member, disk = killed_after(lab, write), SmallDisk(lab, lab.dir / "small", 2)
-    reader = snapctl("get", member.data, "--keys-only", "--scratch", disk.path)
-    assert "--scratch" in reader.err and reader.lines == ["early"]
-    assert MISSING in snapctl("cut", member.data, disk.path / "cut.db").err and keys_in(disk.path / "cut.db") == {"early"}
+    assert "--scratch" in snapctl("get", member.data, "--keys-only", "--scratch", disk.path, code=3).err
+    for words in ["cut", member.data, disk.path / "cut.db"], ["restore", member.data, "--data-dir", disk.path / "restored"]:
+        message = snapctl(*words, code=3).err
+        assert "No space left" in message and ".part" not in message and ".restoring" not in message and not list(disk.path.iterdir())
     # This volume has space for only one copy.
     disk = SmallDisk(lab, lab.dir / "shared", 6)
     assert snapctl("cut", member.data, disk.path / "cut.db", "--scratch", disk.path).err == ""

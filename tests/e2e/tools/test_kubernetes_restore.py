@@ -1,6 +1,6 @@
-"""A real API server and controller manager keep a namespace that `snapctl undelete` has restored.
+"""A real API server keeps a namespace that `snapctl undelete` has restored, and reloads its cache after `snapctl restore`.
 
-The test needs kube-apiserver and kube-controller-manager in PATH, for example from conda-forge's package kubernetes-server.
+The tests need kube-apiserver and kube-controller-manager in PATH, for example from conda-forge's package kubernetes-server.
 """
 import base64
 import json
@@ -61,6 +61,30 @@ class ControlPlane:
     def uids(self, path):
         return {item["metadata"]["name"]: item["metadata"]["uid"] for item in self.request(path).json["items"]
                 if "deletionTimestamp" not in item["metadata"]}
+
+
+def test_the_api_server_relists_after_a_default_restore(lab):
+    member, backup = lab.member(TRUSS), lab.dir / "backup.db"
+    api, maps = ControlPlane(lab, member, "secrets", ""), f"{SHOP}/configmaps"
+
+    def cached():
+        """With resourceVersion=0, the API server responds from its watch cache."""
+        response = api.request(f"{maps}?resourceVersion=0")
+        return response.status == 200 and {item["metadata"]["name"] for item in response.json["items"]}
+    api.create("/api/v1/namespaces", "shop")
+    api.create(maps, "saved")
+    snapctl("save", backup, "--endpoints", member.endpoint)
+    for number in range(200):  # A cluster that reused the revisions would need minutes to pass them.
+        seen = api.create(maps, f"lost{number}")["metadata"]["resourceVersion"]
+    api.request(f"{maps}/saved", method="DELETE")
+    wait_for(lambda: (names := cached()) and "lost0" in names and "saved" not in names, "the cache to have the later writes")
+    member.stop()
+    member.wipe()
+    snapctl("restore", backup, *member.identity_flags)
+    member.start()
+    wait_for(lambda: cached() == {"saved"}, "the API server to list the restored objects", 120)
+    assert int(api.create(maps, "new")["metadata"]["resourceVersion"]) > int(seen)
+    wait_for(lambda: cached() == {"saved", "new"}, "the API server's watch to deliver a new write")
 
 
 @pytest.mark.parametrize("encrypted, gates", [("secrets", "CBORServingAndStorage=true"), ("*.*", "")], ids=["readable", "encrypted"])

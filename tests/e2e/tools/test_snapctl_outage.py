@@ -7,21 +7,23 @@ from harness import ETCD, TRUSS, snapctl, truss, wait_for
 
 
 @against_etcd()
-def test_a_member_without_a_quorum_is_read_with_a_warning(lab, kind):
+def test_a_member_without_a_quorum_is_read_only_on_request(lab, kind):
     survivor, other = lab.cluster(kind, kind)
     survivor.put("greeting", "hello")
     assert not snapctl("get", survivor.endpoint, "greeting", "--command-timeout=60s").err
     snapctl("save", backup := lab.dir / "backup.db", "--endpoints", survivor.endpoint)
+    saved = backup.read_bytes()
     other.kill()
     wait_for(lambda: survivor.status()[1] == 0, "the loss of the leader")
-    for command in "get", "history":
-        result = snapctl(command, survivor.endpoint, "greeting")
-        assert "hello" in result.out and "not linearizable" in result.err
-    for sides in [backup, survivor.endpoint], [survivor.endpoint, backup], [survivor.endpoint] * 2:
-        result = snapctl("diff", *sides, "-o", "json", code=3)
-        assert "no quorum has confirmed" in result.err and not result.out
-    snapctl("diff", backup, survivor.endpoint, "--rev-a=1", code=1)
-    snapctl("diff", backup, survivor.endpoint, "--rev=2")
+    readers = [["get", survivor.endpoint], ["history", survivor.endpoint], ["diff", backup, survivor.endpoint],
+               ["save", backup, "--endpoints", survivor.endpoint], ["save", "-", "--endpoints", survivor.endpoint]]
+    for words in readers:
+        # On a loaded machine, the short timeout can also end the requests that need no quorum.
+        wait_for(lambda w=words: "--consistency s" in (r := snapctl(*w, "--command-timeout=300ms", code=3)).err and not r.out, "the advice")
+    assert backup.read_bytes() == saved
+    for words in readers:
+        result = snapctl(*words, "--consistency", "s")
+        assert words[0] not in ("get", "history") or (result.err == "" and "hello" in result.out)
     # On a loaded machine, the short timeout can also end the requests that need no quorum.
     undelete = "undelete", "greeting", "--endpoints", survivor.endpoint, "--command-timeout=1s"
     wait_for(lambda: "accepts no writes" in snapctl(*undelete, code=3).err, "the message about the quorum")
@@ -34,21 +36,25 @@ def test_a_trial_learner_is_compared_with_etcd(lab):
     learner = cluster.add(truss("3.4"), learner=True).launch()
     wait_for(lambda: learner.get("greeting", serializable=True), "the learner to catch up")
     voter.put("latest")
-    result = snapctl("diff", voter.endpoint, learner.endpoint, "-o", "json")
-    assert result.json["revisionB"] == voter.revision() and "is a learner" in result.err
-    snapctl("diff", voter.endpoint, learner.endpoint, "--rev-a", voter.revision(), code=3)
-    assert "hello" in snapctl("history", learner.endpoint, "greeting").out
+    for words in ["diff", voter.endpoint, learner.endpoint], ["save", lab.dir / "backup.db", "--endpoints", learner.endpoint]:
+        assert "is a learner" in snapctl(*words, code=3).err
+    both = "--endpoints", f"{learner.endpoint},{voter.endpoint}"
+    assert snapctl("save", lab.dir / "backup.db", *both, "-o", "json").json["endpoint"] == voter.endpoint
+    assert snapctl("diff", voter.endpoint, learner.endpoint, "--consistency=s", "-o", "json").json["revisionB"] == voter.revision()
+    assert "hello" in snapctl("history", learner.endpoint, "greeting", "--consistency=s").out
     voter.call("kv/deleterange", key=b"greeting")
     snapctl("undelete", "greeting", "--endpoints", learner.endpoint, code=3)
     snapctl("undelete", "greeting", "--endpoints", learner.endpoint, "--endpoints", voter.endpoint)
 
 
-def test_endpoints_of_different_clusters_cause_a_warning(lab):
+def test_endpoints_of_different_clusters_are_rejected(lab):
     first, second = lab.member(TRUSS, *QUICK), lab.member(TRUSS, *QUICK)
     both = f"{first.endpoint},{second.endpoint}"
     first.put("key")
-    for words in ["save", lab.dir / "backup.db", "--endpoints", both], ["get", f"http://{both}"], ["diff", first.endpoint, second.endpoint]:
-        assert "belong to different clusters" in snapctl(*words, code=None).err
+    for words in ["save", lab.dir / "backup.db", "--endpoints", both], ["get", f"http://{both}"]:
+        assert "belong to different clusters" in snapctl(*words, code=5).err
+    assert not (lab.dir / "backup.db").exists()
+    assert "belong to different clusters" in snapctl("diff", first.endpoint, second.endpoint, code=1).err
 
 
 def test_a_selector_that_matches_nothing_causes_a_warning(lab):

@@ -10,9 +10,13 @@ KINDS = [ETCD, truss("3.4")]
 each_kind = pytest.mark.parametrize("kind", KINDS, ids=lambda kind: f"to-{kind}")
 
 
+def all_keys(member):
+    return member.call("kv/range", key=b"\0", range_end=b"\0")["kvs"]
+
+
 def state(member):
     revision = member.revision()
-    return revision, member.hash_kv(revision), member.call("kv/range", key=b"\0", range_end=b"\0")["kvs"]
+    return revision, member.hash_kv(revision), all_keys(member)
 
 
 @pytest.fixture(scope="module", params=KINDS, ids=lambda kind: f"from-{kind}")
@@ -46,7 +50,7 @@ def test_status_matches_etcdctl(saved):
 
 
 @each_kind
-@pytest.mark.parametrize("restore", [snapctl, lambda *words: etcdctl("snapshot", *words)], ids=["snapctl", "etcdctl"])
+@pytest.mark.parametrize("restore", [lambda *words: snapctl(*words, "--keep-revisions"), lambda *words: etcdctl("snapshot", *words)], ids=["snapctl", "etcdctl"])
 def test_one_member(lab, saved, kind, restore):
     member = lab.member(kind, *QUICK, start=False)
     restore("restore", saved.file, *member.identity_flags, "--initial-cluster-token=restored")
@@ -60,17 +64,17 @@ def test_three_members(lab, saved, kind):
     cluster = lab.cluster(kind, kind, kind, start=False)
     for member in cluster:
         member.initial_cluster = cluster.initial_cluster
-        snapctl("restore", saved.file, *member.identity_flags)
+        snapctl("restore", saved.file, *member.identity_flags, "--keep-revisions")
     assert [state(member) for member in cluster.start()] == [saved.state] * 3
     cluster[2].put("after", "three")
     assert cluster.assert_same_hashes()[0] == saved.revision + 1
 
 
-def test_a_bumped_revision_keeps_the_keys_and_compacts_the_old_revisions(lab, saved):
+def test_a_default_restore_keeps_the_keys_and_compacts_the_old_revisions(lab, saved):
     member = lab.member(ETCD, *QUICK, start=False)
-    snapctl("restore", saved.file, *member.identity_flags, "--bump-revision=1000000", "--mark-compacted")
+    snapctl("restore", saved.file, *member.identity_flags)
     for member.kind in KINDS:
-        assert member.restart().revision() >= 1000000
+        assert member.restart().revision() >= saved.revision + 10**9
         with pytest.raises(GatewayError, match="compacted"):
             member.get("key/1", revision=saved.revision - 1)
         assert member.get("leased") == "v"
@@ -86,7 +90,7 @@ def test_one_command_restores_all_members(lab, saved):
     snapctl("restore", *flags, "--all-members")
     for member in cluster:
         member.data = lab.dir / f"restored/{member.name}.etcd"
-    assert [state(member) for member in cluster.start()] == [saved.state] * 3
+    assert [(member.revision(), all_keys(member)) for member in cluster.start()] == [(saved.revision + 10**9, saved.state[2])] * 3
 
 
 @pytest.mark.parametrize("wal", ["wal", "a/b/wal", "member/log", "./member/wal/"])
@@ -96,5 +100,5 @@ def test_the_wal_may_be_inside_the_data_directory(lab, saved, wal):
         member.flags.append(flag := f"--wal-dir={member.data}/{wal}")
         if existing:
             (member.data / existing).mkdir(parents=True)
-        snapctl("restore", saved.file, "--name=s1", f"--data-dir={member.data}", f"--initial-cluster=s1={member.peer_url}", flag)
+        snapctl("restore", saved.file, "--name=s1", f"--data-dir={member.data}", f"--initial-cluster=s1={member.peer_url}", flag, "--keep-revisions")
         assert state(member.start()) == saved.state and not list(member.data.rglob("*.restoring"))

@@ -58,7 +58,7 @@ def test_restore_and_migrate_match_etcdutl(lab, databases, flags):
     for db in databases:
         expected, restored = lab.unique_path("etcdutl"), lab.unique_path("snapctl")
         etcdutl("snapshot", "restore", db, "--skip-hash-check", "--data-dir", expected, *flags)
-        snapctl("restore", db, "--skip-hash-check", "--data-dir", restored, *flags)
+        snapctl("restore", db, "--skip-hash-check", "--data-dir", restored, *(flags or ["--keep-revisions"]))
         assert etcdutl_hash(expected / "member/snap/db") in (None, etcdutl_hash(restored / "member/snap/db")), db
         snapctl("diff", "--touched", expected, restored)
         etcdutl("migrate", "--data-dir", expected, "--target-version", "3.6")
