@@ -113,7 +113,7 @@ def test_the_hashes_stay_equal(lab):
     restored = lab.cluster(TRUSS, TRUSS, TRUSS, flags=FLAGS, start=False)
     for member in restored:
         member.initial_cluster = restored.initial_cluster
-        snapctl("restore", backup, *member.identity_flags, timeout=PATIENCE)
+        snapctl("restore", "--keep-revisions", backup, *member.identity_flags, timeout=PATIENCE)
     start(restored)
     assert common_hash(restored, revision, "the restore") == compacted
     check_values(restored)

@@ -141,7 +141,7 @@ def test_a_restore_with_the_same_ids_raises_no_alarm(lab, rollback):
 
     def restore(member):
         member.wipe()
-        snapctl("restore", lab.dir / "saved.db", *member.identity_flags)
+        snapctl("restore", "--keep-revisions", lab.dir / "saved.db", *member.identity_flags)
     snapctl("save", lab.dir / "saved.db", "--endpoints", late.endpoint)
     for number in range(20):
         late.put(f"abandoned{number}", "value")
@@ -211,7 +211,7 @@ def test_a_resumed_leader_of_a_former_cluster_does_not_stop_the_majority(lab, hi
         member.kill()
         member.wipe()
         if history == "restored":
-            snapctl("restore", lab.dir / "saved.db", *member.identity_flags)
+            snapctl("restore", "--keep-revisions", lab.dir / "saved.db", *member.identity_flags)
     for member in majority:
         member.launch()
     for member in majority:

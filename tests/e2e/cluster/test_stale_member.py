@@ -18,7 +18,7 @@ def restore_without_last_member(lab, cluster):
     cluster.kill()
     for member in cluster[:-1]:
         member.wipe()
-        snapctl("restore", lab.dir / "saved.db", *member.identity_flags)
+        snapctl("restore", "--keep-revisions", lab.dir / "saved.db", *member.identity_flags)
         member.launch()
     for member in cluster[:-1]:
         member.wait_serving()

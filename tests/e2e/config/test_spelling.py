@@ -29,7 +29,7 @@ def test_space_around_urls_stays_out_of_ids(lab, kind):
 def test_space_around_urls_stays_out_of_restored_ids(lab, kind):
     source, restored = lab.member(kind, *FAST_ELECTION), lab.member(kind, *FAST_ELECTION, start=False)
     snapctl("save", lab.dir / "db", "--endpoints", source.endpoint)
-    snapctl("restore", lab.dir / "db", "--name=s1", f"--data-dir={restored.data}", f"--initial-cluster=s1= {source.peer_url}\n,",
+    snapctl("restore", "--keep-revisions", lab.dir / "db", "--name=s1", f"--data-dir={restored.data}", f"--initial-cluster=s1= {source.peer_url}\n,",
             f"--initial-advertise-peer-urls= {source.peer_url}")
     source.kill()
     assert restored.start().id == member_id(source.peer_url)

@@ -39,7 +39,7 @@ def assert_serves(member, expected):
 def test_stored_data_opens_and_accepts_writes(lab, version, name):
     expected = unpack(lab, version, name)
     if name == "snapshot":
-        snapctl("restore", lab.dir / "snapshot.db", *lab.member(name="m0", data=lab.dir / "m0", start=False).identity_flags)
+        snapctl("restore", "--keep-revisions", lab.dir / "snapshot.db", *lab.member(name="m0", data=lab.dir / "m0", start=False).identity_flags)
     directories = sorted(lab.dir.glob("m[0-9]"))
     assert len(directories) == (3 if name == "cluster3" else 1)
     for directory in directories:

@@ -81,7 +81,7 @@ class Original:
         source.stop()
         for member in self.cluster:
             member.initial_cluster = self.cluster.initial_cluster
-            snapctl("restore", source.data, *member.identity_flags)
+            snapctl("restore", "--keep-revisions", source.data, *member.identity_flags)
 
     def _write(self, rng, lease):
         """Yields before the first change of keys, and after each one."""

@@ -21,7 +21,7 @@ class History:
         self.seed = self.save(stranger)
         stranger.stop()
         self.member = lab.member(kind, *QUICK, "--snapshot-count=8", start=False)
-        snapctl("restore", self.seed, *self.member.identity_flags)
+        snapctl("restore", "--keep-revisions", self.seed, *self.member.identity_flags)
         put_keys(self.member.start(), "key", 6, 10)
         self.backup = self.save(self.member)
         self.member.stop()
@@ -131,7 +131,8 @@ def test_a_truncated_hash_is_no_excuse(lab, history):
 def test_a_freshly_restored_database_is_rejected_because_nothing_ties_it_to_the_wal(lab, history):
     data, again = history.copy(), lab.unique_path("again")
     data.db.write_bytes(b"")
-    snapctl("restore", history.seed, *(str(flag).replace(str(history.member.data), str(again)) for flag in history.member.identity_flags))
+    flags = [str(flag).replace(str(history.member.data), str(again)) for flag in history.member.identity_flags]
+    snapctl("restore", "--keep-revisions", history.seed, *flags)
     before = fingerprint(data)
     assert "freshly restored" in walctl("repair", "--backup", DataDir(again).db, data.path, code=5).err
     assert fingerprint(data) == before

@@ -37,16 +37,17 @@ def check_tools_warn(lab, member, source, warning):
                     ["history", source]):
         assert warning in snapctl(*command).err, command
     for command in (["keys", member.data, "key"], ["info", member.db], ["top", member.db],
-                    ["compact", member.data, "--to", lab.unique_path("compacted")]):
+                    ["compact", member.db, "--to", lab.unique_path("compacted")]):
         assert warning in boltctl(*command).err, command
+    assert warning in boltctl("compact", member.data, "--to", lab.unique_path("compacted"), code=5).err
 
 
 def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     member, _ = killed_member(lab)
     shutil.move(member.data / "member/wal", lab.unique_path("wal-dir"))
-    check_tools_warn(lab, member, member.db, "the database can lack the last five seconds")
+    check_tools_warn(lab, member, member.db, "the database can lack the last acknowledged writes")
     assert "pass --wal-dir" in snapctl("status", member.data, code=5).err
-    assert "last five seconds" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged").err
+    assert "last acknowledged writes" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1).err
 
 
 def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):

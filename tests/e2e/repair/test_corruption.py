@@ -45,7 +45,7 @@ def surgery(d, operation, *flags):
 
 def use_restored_db(d, half):
     restored = DataDir(d.path.with_name("backup"))
-    snapctl("restore", half.path, "--data-dir", restored.path)
+    snapctl("restore", "--keep-revisions", half.db, "--data-dir", restored.path)
     shutil.copy(restored.db, d.db)
 
 

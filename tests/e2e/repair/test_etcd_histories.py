@@ -60,7 +60,7 @@ def test_a_repair_does_not_adopt_the_members_from_before_a_restore(lab):
 
 def test_a_crash_right_after_a_restore_is_not_answered_with_another_restore(lab):
     old, member = with_twenty_keys(lab), lab.member(TRUSS, name="new", start=False)
-    snapctl("restore", old.db, "--skip-hash-check", *member.identity_flags)
+    snapctl("restore", "--keep-revisions", old.db, "--skip-hash-check", *member.identity_flags)
     restored = member.db.read_bytes()
     put_keys(member.start(), "key", 21, 30)
     member.kill()

@@ -20,7 +20,7 @@ def backup_with_keys(lab):
 
 
 def restore(member, backup):
-    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    snapctl("restore", "--keep-revisions", backup, "--skip-hash-check", *member.identity_flags)
 
 
 @pytest.mark.parametrize("flags", [(), ("--snapshot-count=5",)], ids=["without-snapshots", "with-snapshots"])
@@ -41,7 +41,7 @@ def test_a_restored_database_beside_the_old_wal_is_refused(lab):
     member.stop()
     restored = lab.unique_path("restored")
     flags = [flag for flag in member.identity_flags if not flag.startswith("--data-dir")]
-    snapctl("restore", shutil.copy(member.db, lab.unique_path("backup")), "--skip-hash-check", f"--data-dir={restored}", *flags)
+    snapctl("restore", "--keep-revisions", shutil.copy(member.db, lab.unique_path("backup")), "--skip-hash-check", f"--data-dir={restored}", *flags)
     shutil.copy(restored / "member/snap/db", member.db)
     assert_exits_with(member.launch(), "restored from a backup, and the WAL was not")
     member.db.unlink()

@@ -125,11 +125,11 @@ def test_an_empty_wal_directory_is_not_answered_with_the_flag_that_named_it(lab)
 def test_a_second_restore_refuses_the_wal_of_the_first(lab):
     member, flag = with_old_needle(lab), f"--wal-dir={lab.dir / 'wal'}"
     backup, member.data = member.db, lab.dir / "first"
-    snapctl("restore", backup, "--skip-hash-check", flag, *member.identity_flags)
+    snapctl("restore", "--keep-revisions", backup, "--skip-hash-check", flag, *member.identity_flags)
     member.start(flag).put("abandoned", "value")
     member.stop()
     member.data = lab.dir / "second"
-    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    snapctl("restore", "--keep-revisions", backup, "--skip-hash-check", *member.identity_flags)
     assert not member.launch(flag).try_serving() and "--wal-dir must name" in member.last_line
     assert member.start().count() == 101
 
@@ -139,7 +139,7 @@ def test_a_copy_of_the_restored_wal_is_accepted_after_etcd_has_used_it(lab):
     member.put("key", "value")
     member.stop()
     backup, member.data = member.db, lab.dir / "restored"
-    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    snapctl("restore", "--keep-revisions", backup, "--skip-hash-check", *member.identity_flags)
     member.flags.append(f"--wal-dir={shutil.copytree(member.data / 'member/wal', lab.dir / 'wal')}")
     member.start().restart().stop()
     member.kind = TRUSS
@@ -161,7 +161,7 @@ def test_a_silently_corrupt_value_of_etcd_does_not_prevent_the_replay(lab):
 def test_a_used_copy_of_the_restored_wal_is_accepted_without_the_original(lab):
     member = with_old_needle(lab)
     backup, member.data = member.db, lab.dir / "restored"
-    snapctl("restore", backup, "--skip-hash-check", *member.identity_flags)
+    snapctl("restore", "--keep-revisions", backup, "--skip-hash-check", *member.identity_flags)
     member.flags.append(f"--wal-dir={shutil.copytree(member.data / 'member/wal', lab.dir / 'wal')}")
     restored = member.db.read_bytes()
     member.start().put("new", "value")
@@ -178,7 +178,7 @@ def test_a_restored_database_with_authentication_does_not_get_the_old_entries(la
     member.enable_auth()
     member.stop()
     old, member.data = member.data, lab.dir / "restored"
-    snapctl("restore", old, *member.identity_flags)
+    snapctl("restore", "--keep-revisions", old / "member/snap/db", *member.identity_flags)
     shutil.copy(member.db, old / "member/snap/db")
     assert boltctl("salvage", old, "--to", lab.dir / "salvaged", "-o", "json", code=1).json["refilledFrom"] == 0
 
@@ -233,7 +233,7 @@ def test_a_salvage_in_place_leaves_the_newer_entries_to_the_member(lab):
 def test_a_salvage_in_place_does_not_fit_a_restored_database_to_its_old_wal(lab):
     member = with_old_needle(lab)
     old, member.data = member.data, lab.dir / "restored"
-    snapctl("restore", old, *member.identity_flags)
+    snapctl("restore", "--keep-revisions", old / "member/snap/db", *member.identity_flags)
     restored, member.data = member.db, old
     shutil.copy(restored, member.db)
     assert boltctl("salvage", old, "--in-place", "-o", "json", code=1).json["refilledFrom"] == 0

@@ -82,7 +82,7 @@ class History:
         if start == "restored":
             member.stop()
             source, member.data = member.db, lab.unique_path("restored")
-            snapctl("restore", source, "--skip-hash-check", *member.identity_flags)
+            snapctl("restore", "--keep-revisions", source, "--skip-hash-check", *member.identity_flags)
             member.start()
         # Successful creations do not prove that the WAL covers their revisions, but a few updates do.
         for key in b"/node/1", b"/node/2", b"/node/3":
@@ -198,7 +198,7 @@ def restored_member(lab, kind):
     member.put("old", "first")
     member.stop()
     source, member.data = member.db, lab.dir / "restored"
-    snapctl("restore", source, "--skip-hash-check", *member.identity_flags)
+    snapctl("restore", "--keep-revisions", source, "--skip-hash-check", *member.identity_flags)
     return member.start()
 
 

@@ -78,7 +78,7 @@ def test_fsck_does_not_call_a_changed_value_intact_or_an_intact_wal_lost(lab, re
     if restored:
         empty = lab.member(ETCD, *QUICK)
         empty.ctl("snapshot", "save", lab.dir / "saved.db")
-        snapctl("restore", lab.dir / "saved.db", *member.identity_flags)
+        snapctl("restore", "--keep-revisions", lab.dir / "saved.db", *member.identity_flags)
     put_keys(member.start(), "key", 1, 3)
     member.put("changed", "the right value")
     put_keys(member, "key", 4, 6)
