@@ -3,6 +3,7 @@
 
 #include "truss/common/check.h"
 #include "truss/extensions/commit_check.h"
+#include "truss/extensions/divergence.h"
 #include "truss/extensions/lease_renewals.h"
 #include "truss/extensions/lease_times.h"
 #include "truss/extensions/lost_commit.h"
@@ -33,6 +34,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   check_round_trip<CommitCheckRequest>(bytes);
   check_round_trip<CommitCheckResponse>(bytes);
+  check_round_trip<DataReport>(bytes);
+  check_round_trip<DataVerdict>(bytes);
   check_round_trip<EntryRequest>(bytes);
   check_round_trip<EntryResponse>(bytes);
   check_round_trip<LostCommit>(bytes);

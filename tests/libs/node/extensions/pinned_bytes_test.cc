@@ -2,6 +2,7 @@
 
 #include "truss/extensions/commit_check.h"
 #include "truss/extensions/database.h"
+#include "truss/extensions/divergence.h"
 #include "truss/extensions/lease_renewals.h"
 #include "truss/extensions/lease_times.h"
 #include "truss/extensions/lost_commit.h"
@@ -10,7 +11,7 @@
 #include "truss/extensions/slow_watchers.h"
 #include "truss/extensions/space.h"
 
-/// The names and the bytes that release 0.9.0 sends. Rolling upgrades depend on them, so never
+/// The names and the bytes that releases send. Rolling upgrades depend on them, so never
 /// change an expected value.
 namespace truss::extensions {
 namespace {
@@ -44,6 +45,13 @@ TEST_CASE("lost-commit") {
                          Index(6),
                          {{.id = NodeId(7), .peer_urls = {"a", "b"}}}},
               "0801100218032004280530063a080807120161120162");
+}
+
+TEST_CASE("data-report and data-verdict") {
+  CHECK(ByteView(kDataReportExtension) == "data-report");
+  CHECK(ByteView(kDataVerdictExtension) == "data-verdict");
+  check_bytes(DataReport{NodeId(1), 2, true, Index(4), 5}, "08011002180120042805");
+  check_bytes(DataVerdict{NodeId(1), 2, true, 4}, "0801100218012004");
 }
 
 TEST_CASE("wal") {

@@ -7,6 +7,8 @@ truss_test(server
     start/data_dir_test.cc
     repair/database_repair_test.cc
     divergence/divergence_test.cc
+    divergence/isolation_test.cc
+    divergence/majority_test.cc
     consensus/replication/explainer_test.cc
     repair/failing_disk_test.cc
     consensus/failover/failover_test.cc

@@ -8,6 +8,7 @@
 #include "truss/common/testing/sim_runtime.h"
 #include "truss/extensions/commit_check.h"
 #include "truss/extensions/database.h"
+#include "truss/extensions/divergence.h"
 #include "truss/extensions/lost_commit.h"
 #include "truss/proto/extensions.pb.h"
 #include "truss/proto/raft.pb.h"
@@ -135,6 +136,19 @@ struct RandomMessages {
     pb.set_leader(draw(own.leader));
     pb.set_leader_term(draw(own.leader_term));
   }
+  void fill(extensions::DataReport& own, trusspb::DataReport& pb) {
+    pb.set_member(draw(own.member));
+    pb.set_serial(draw(own.serial));
+    if (draw(own.is_isolated)) pb.set_is_isolated(true);
+    pb.set_applied(draw(own.applied));
+    pb.set_revision(static_cast<std::int64_t>(draw(own.revision)));
+  }
+  void fill(extensions::DataVerdict& own, trusspb::DataVerdict& pb) {
+    pb.set_leader(draw(own.leader));
+    pb.set_serial(draw(own.serial));
+    if (draw(own.differs)) pb.set_differs(true);
+    pb.set_revision(static_cast<std::int64_t>(draw(own.revision)));
+  }
   void fill(extensions::LostCommit& own, trusspb::LostCommit& pb) {
     pb.set_member(draw(own.member));
     pb.set_cluster(draw(own.cluster));
@@ -224,6 +238,13 @@ TEST_CASE_FIXTURE(RandomMessages, "the messages about lost commits agree with ex
   compare<CommitCheckResponse, trusspb::CommitCheckResponse>(&CommitCheckResponse::encode,
                                                              CommitCheckResponse::decode);
   compare<LostCommit, trusspb::LostCommit>(&LostCommit::encode, LostCommit::decode);
+}
+
+TEST_CASE_FIXTURE(RandomMessages, "the messages of a comparison agree with extensions.proto") {
+  using namespace extensions;
+  least = 1;
+  compare<DataReport, trusspb::DataReport>(&DataReport::encode, DataReport::decode);
+  compare<DataVerdict, trusspb::DataVerdict>(&DataVerdict::encode, DataVerdict::decode);
 }
 
 TEST_CASE("the messages of a database repair agree with extensions.proto") {

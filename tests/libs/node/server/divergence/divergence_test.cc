@@ -4,17 +4,14 @@
 
 #include <algorithm>
 
-#include "peer_cluster.h"
-#include "truss/bolt/bolt.h"
-#include "truss/common/coding.h"
+#include "divergence_tools.h"
 #include "truss/mvcc/txn.h"
-#include "truss/schema/key_value.h"
-#include "truss/schema/revision.h"
 
 /// Members whose databases differ automatically find the differing keys and the wrong member.
 using namespace truss;
 using namespace truss::server;
 using namespace truss::server::testing;
+using namespace truss::server::testing::divergence;
 
 namespace {
 
@@ -39,51 +36,6 @@ Names judged(std::vector<cluster::StoredKey> a, std::vector<cluster::StoredKey> 
     out.push_back(text);
   }
   return out;
-}
-
-/// An edit to a database record, made while the member is stopped.
-struct Edit {
-  std::int64_t revision;
-  std::string key;
-  std::string value;  ///< empty: the record is removed
-};
-
-void edit(PeerCluster& cluster, const std::string& name, const Edit& edit) {
-  cluster.stop(name);
-  {
-    const auto db =
-        bolt::DB::open(cluster.disk(name), cluster.config(name).data_dir + "/member/snap/db", {})
-            .value();
-    auto tx = db->begin_write().value();
-    auto keys = tx.bucket("key").value().value();
-    const schema::RevisionKey at({edit.revision, 0});
-    if (edit.value.empty()) {
-      REQUIRE(keys.remove(at.view()));
-    } else {
-      const SharedBytes record = schema::encode_key_value({.key = edit.key,
-                                                           .create_revision = edit.revision,
-                                                           .mod_revision = edit.revision,
-                                                           .version = 1,
-                                                           .value = edit.value});
-      REQUIRE(keys.put(at.view(), record.view()));
-    }
-    REQUIRE(tx.commit());
-  }
-  REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
-}
-
-std::int64_t put(PeerCluster& cluster, const std::string& key, const std::string& value) {
-  const auto done = cluster[cluster.leader()].put(key, value);
-  REQUIRE(done);
-  REQUIRE(*done);
-  return cluster[cluster.leader()]->store().current_revision();
-}
-
-void compact(PeerCluster& cluster) {
-  SimServer& leader = cluster[cluster.leader()];
-  std::string body;
-  PbWriter(body).put_varint(1, static_cast<std::uint64_t>(leader->store().current_revision()));
-  REQUIRE(*leader.ask(Op::kCompaction, body));
 }
 
 std::string value(PeerCluster& cluster, const std::string& name, const std::string& key) {
@@ -126,6 +78,10 @@ TEST_CASE("the majority decides each key; without a majority no member is blamed
                {stored("b", 5, 2), stored("c", 6, 1), stored("d", 4, 1)},
                {stored("b", 5, 1), stored("c", 6, 1), stored("d", 4, 1)}) ==
         Names{"1: d c", "2: b"});
+  // A learner does not decide between two voters.
+  CHECK(find_divergences({{kA, {{stored("k", 5, 1)}}}, {kB, {}}, {kC, {}, false}}, 2)
+            .front()
+            .member == raft::kNoNode);
   // Two of five are not a majority, even if the others do not respond.
   CHECK(find_divergences({{kA, {{stored("k", 5, 1)}}}, {kB, {{stored("k", 5, 1)}}}, {kC, {}}}, 5)
             .front()
@@ -217,12 +173,15 @@ TEST_CASE("a compaction reveals a divergence in a running member") {
   put(cluster, "k", "v");
   cluster.world.run_for(std::chrono::seconds(20));
   const std::string name = cluster.follower();
-  REQUIRE(mvcc::apply_put(cluster[name]->store(), {.key = "stray", .value = "bit"}));
+  for (const char* each : {"a", "b", "c"}) {
+    REQUIRE(mvcc::apply_put(cluster[each]->store(),
+                            {.key = "stray", .value = each == name ? "1" : "0"}));
+  }
   put(cluster, "later", "v");
   cluster.world.run_for(std::chrono::seconds(20));
   CHECK(found(cluster, cluster.id(name), 0));
   compact(cluster);
-  CHECK(found(cluster, cluster.id(name), 2));
+  CHECK(found(cluster, cluster.id(name), 1));
   CHECK(logged(cluster, cluster.id(name), "stray"));
 }
 

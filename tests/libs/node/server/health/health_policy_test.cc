@@ -44,7 +44,8 @@ struct FaultRow {
   bool is_local;  ///< a handover is certain to help
 };
 
-constexpr std::array<FaultRow, 15> kFaultRows = {{
+constexpr std::array<FaultRow, 16> kFaultRows = {{
+    {Fault::kDivergence, Condition::kFailing, true, 200ms, false, true},
     {Fault::kCorruption, Condition::kHealthy, false, 200ms, false, false},
     {Fault::kCorruption, Condition::kDegraded, true, 200ms, false, true},
     {Fault::kCorruption, Condition::kFailing, true, 200ms, false, true},
