@@ -95,7 +95,7 @@ void Isolation::isolate(std::int64_t revision) {
     member_.logger().error(
         "this member's data differs from that of an identical majority, so it does not serve "
         "clients, lead or donate data; stop it, move its data directory aside, and start it with "
-        "--rejoin (see docs/guides/repair.md)",
+        "--rejoin (see docs/guides/troubleshooting.md)",
         {{"data-dir", member_.config.data_dir}, {"revision", revision}});
   }
   differs_at_ = std::max(differs_at_, revision);

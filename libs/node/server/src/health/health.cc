@@ -97,7 +97,7 @@ void Health::set_isolated(bool isolated) {
   isolated_ = isolated;
   if (!isolated) return clear(Fault::kDivergence);
   report(Fault::kDivergence, Condition::kFailing,
-         {.detail = "replace this member; see docs/guides/repair.md"});
+         {.detail = "replace this member; see docs/guides/troubleshooting.md"});
 }
 
 void Health::record_disk_alarm(bool active) {

@@ -55,7 +55,7 @@ void CorruptionMonitor::compare_data(const mvcc::HashKv& before, const mvcc::Has
                                  {{"number-of-peers-checked", checked}});
   }
   member_.logger().error(
-      "members have different data; raising the CORRUPT alarm (see docs/guides/repair.md)",
+      "members have different data; raising the CORRUPT alarm (see docs/guides/troubleshooting.md)",
       {{"member-id", id_text(verdict->member)}, {"reason", verdict->why}});
   divergence_.compare_at(before.hash_revision);
   raise_alarm(verdict->member);

@@ -272,12 +272,12 @@ void DivergenceMonitor::report(const Round& round, const Divergence& found, std:
   if (found.member == raft::kNoNode) {
     return member_.logger().error(
         "members differ on some keys and no majority agrees on the correct values; see "
-        "docs/guides/repair.md",
+        "docs/guides/troubleshooting.md",
         {{"revision", round.revision}, {"keys", named}, {"other-keys", others}});
   }
   member_.logger().error(
       "a member stores different data than the majority of the members for some keys; see "
-      "docs/guides/repair.md",
+      "docs/guides/troubleshooting.md",
       {{"member-id", id_text(found.member)},
        {"revision", round.revision},
        {"keys", named},

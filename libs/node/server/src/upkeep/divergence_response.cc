@@ -28,7 +28,7 @@ void DivergenceResponse::tell(const DataReport& report, bool differs, std::int64
   if (!report.is_isolated) {
     member_.logger().error(
         "a member's data differs from that of an identical majority; telling it to stop serving "
-        "until it is replaced (see docs/guides/repair.md)",
+        "until it is replaced (see docs/guides/troubleshooting.md)",
         {{"member-id", id_text(report.member)}, {"revision", revision}});
   }
   std::vector<Member> told = member_.other_members();
@@ -48,7 +48,7 @@ void DivergenceResponse::raise_alarm(std::int64_t revision) {
   if (std::ranges::count(alarms, AlarmType::kCorrupt, &AlarmMember::alarm) > 0) return;
   member_.logger().error(
       "the voters have different data, and no majority is identical; raising the CORRUPT alarm; "
-      "choose the member to keep, and replace the others (see docs/guides/repair.md)",
+      "choose the member to keep, and replace the others (see docs/guides/troubleshooting.md)",
       {{"revision", revision}});
   propose_corrupt_alarm(proposer_, raft::kNoNode);
 }
