@@ -77,8 +77,8 @@ bool Image::has_writer() const {
 
 Result<Image> Image::open(FileSystem& fs, const std::string& path, const Options& options) {
   const auto info = fs.stat(path);
-  TRUSS_ASSIGN(std::string db,
-               info && info->directory ? tool::db_of(fs, path) : Result<std::string>(path));
+  TRUSS_ASSIGN(std::string db, info && info->directory ? tool::db_of(fs, path)
+                                                       : Result<std::string>(db_path(fs, path)));
   Image image;
   image.path_ = std::make_unique<std::string>(std::move(db));
   image.view_.path = image.path_.get();
