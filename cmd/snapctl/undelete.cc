@@ -380,6 +380,8 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
             &args->dry_run);
   selection.place.add_to(command.add(selection.place.wal_dir_option()));
   session.member.add_to(command);
+  session.member.add_consistency_to(command);
+  command.ignores_without("--consistency", "--from");
   command.example("Restore a key that was just deleted:", "snapctl undelete config")
       .example("Preview the restore of a deleted Kubernetes namespace:",
                "snapctl undelete --namespace shop --dry-run")

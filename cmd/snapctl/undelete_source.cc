@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <ostream>
 
+#include "replayed_source.h"
 #include "truss/archive/history.h"
 #include "truss/common/join.h"
 #include "truss/snaptool/deletion_list.h"
@@ -74,6 +75,7 @@ Result<> SelectedKeys::connect() {
   if (is_file && !archived_) {
     TRUSS_ASSIGN(auto file, open_source(session_, args_.place, source, console_));
     files_.push_back(std::move(file));
+    if (!session_.damage.empty()) TRUSS_TRY(check_last_commit());
   }
   const snaptool::KeySet readable =
       requested_ ? *requested_ : snaptool::NamespaceSearch(args_.namespaces.front()).scope();
@@ -83,6 +85,25 @@ Result<> SelectedKeys::connect() {
   TRUSS_ASSIGN(other_, connect_to_read(session_, source.name, readable, console_));
   history_ = &*other_;
   return {};
+}
+
+Result<> SelectedKeys::check_last_commit() {
+  ReplayedSource source(session_, args_.source, console_);
+  TRUSS_TRY(source.plan(args_.place.wal_dir));
+  return source.check_last_commit();
+}
+
+// A search of an incomplete history could choose the wrong state.
+Result<> SelectedKeys::search_archive(const snaptool::KeySet& keys,
+                                      const archive::KeyChangeSink& sink) {
+  TRUSS_ASSIGN(const archive::Archive from, args_.place.open(session_, args_.source, console_));
+  for (const archive::Problem& problem : from.catalog.problems) {
+    if (args_.place.timeline == 0 || problem.id.timeline == args_.place.timeline)
+      return fail(problem.code,
+                  problem.what +
+                      "; the history cannot be searched, so select the state with --at or --rev");
+  }
+  return archive::history(from, {keys, std::nullopt, args_.place.timeline}, sink);
 }
 
 // Returns a reader for the source. For an archive, it builds the database at `revision`, unless the
@@ -126,13 +147,10 @@ Result<> SelectedKeys::add_deleted_keys() {
 // named key, check_all_matched() notices that.
 Result<> SelectedKeys::check_archive_has_no_deletion() {
   std::int64_t latest = 0;
-  TRUSS_ASSIGN(const archive::Archive from, args_.place.open(session_, args_.source, console_));
-  TRUSS_TRY(archive::history(from, {*requested_, std::nullopt, args_.place.timeline},
-                             [&](const archive::KeyChange& change) {
-                               if (change.deleted && !is_named(change.kv.key))
-                                 latest = change.revision;
-                               return Result<>();
-                             }));
+  TRUSS_TRY(search_archive(*requested_, [&](const archive::KeyChange& change) {
+    if (change.deleted && !is_named(change.kv.key)) latest = change.revision;
+    return Result<>();
+  }));
   if (latest == 0) return {};
   return fail(Code::kFailedPrecondition,
               args_.source +
@@ -173,10 +191,7 @@ Result<> SelectedKeys::search_history(snaptool::NamespaceSearch& search) {
     search.add(kv, change.deleted, change.timeline);
     return Result<>();
   };
-  if (archived_) {
-    TRUSS_ASSIGN(const archive::Archive from, args_.place.open(session_, args_.source, console_));
-    return archive::history(from, {search.scope(), std::nullopt, args_.place.timeline}, add);
-  }
+  if (archived_) return search_archive(search.scope(), add);
   TRUSS_ASSIGN(const snaptool::Revisions revisions, snaptool::read_revisions(files_.back().tx()));
   compacted_ = revisions.compact;
   return archive::history(files_.back(), search.scope(), add);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sources.h"
+#include "truss/archive/history.h"
 #include "truss/snaptool/deletions.h"
 #include "truss/snaptool/namespaces.h"
 #include "truss/snaptool/undelete.h"
@@ -60,6 +61,8 @@ class SelectedKeys {
  private:
   Result<> check_arguments();
   Result<> connect();
+  Result<> check_last_commit();
+  Result<> search_archive(const snaptool::KeySet& keys, const archive::KeyChangeSink& sink);
   Result<snaptool::KeyReader> reader_at(std::int64_t revision, std::uint64_t timeline);
   Result<> check_deleted_at() const;
   Result<> add_requested_keys();

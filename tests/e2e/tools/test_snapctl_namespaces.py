@@ -214,7 +214,7 @@ def test_a_prefix_never_reports_success_for_objects_that_are_deleted_again(shop)
     assert "Kubernetes will delete it again" in result.err and f"{SPACE} does not exist" in result.err
     assert shop.member.items() == {POD: CONTENTS[POD]}
     assert f"marked {SPACE}" in shop.undelete(SPACE, "--rev", revision + 1, code=1).out
-    assert "--namespace shop" in shop.undelete("--prefix=/registry/", f"--deleted-at={revision}..{shop.member.revision()}").err
+    assert "--namespace shop" in shop.undelete("--prefix=/registry/", f"--deleted-at={revision + 1}..{shop.member.revision()}").err
     assert shop.member.items() == CONTENTS
 
 

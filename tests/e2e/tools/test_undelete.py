@@ -8,7 +8,8 @@ from e2e.manual.machines import compare
 from e2e.manual.pages import block
 from e2e.repair.directories import QUICK
 from e2e.tools.test_snapctl_sources import delete, undelete
-from harness import BIN, TRUSS, run, snapctl, walctl
+from harness import BIN, ETCD, TRUSS, run, snapctl, walctl
+from harness.faults import flip_bit
 from harness.programs import etcd_program
 
 
@@ -27,7 +28,8 @@ def test_the_guide(member):
         result = run("bash", "-ec", block(name).text, env={"PATH": path, "ETCDCTL_ENDPOINTS": member.endpoint})
         compare(block(name), result.out + result.err, None)
     assert member.items() == {"/shop/color": "blue", "/shop/owner": "alice"}
-    assert "revision 6" in walctl("history", member.data, "/shop/owner").lines[-1]
+    member.stop()
+    assert "revision 6" in walctl("history", member.data, "/shop/owner").lines[1]
 
 
 def test_several_deletions_need_a_choice(member):
@@ -93,6 +95,31 @@ def test_the_newest_state_of_an_archive_is_used_only_if_it_lacks_nothing(lab, me
     for count, flags in enumerate([["--prefix=other/"], ["--prefix=app/", "--rev=0"], ["--prefix=app/", "--rev", revision]], 1):
         undelete(member, "--from", archive.address, *flags)
         assert member.count() == count
+
+
+def test_an_archive_with_a_gap_needs_a_chosen_state(lab, member):
+    archive = Archive(lab)
+    archiver = archive.follow(member)
+    for key in "abc":
+        archive.reaches(member.put(f"app/{key}"))
+    archive.finish(archiver)
+    sorted(archive.address.glob("*/*.seg"))[-2].unlink()
+    delete(member, "app/")
+    for selector in "--prefix=app/", "--namespace=shop":
+        assert "cannot be searched" in undelete(member, "--from", archive.address, selector, code=4).err
+    undelete(member, "--from", archive.address, "--prefix=app/", "--rev=2")
+    assert list(member.items()) == ["app/a"]
+
+
+def test_a_lost_commit_stops_the_restore_unless_the_wal_has_it(lab, member):
+    source = lab.member(ETCD, *QUICK)
+    source.put("key", "value")
+    source.restart().stop()
+    flip_bit(source.db, 40)
+    assert "boltctl salvage" in undelete(member, "key", "--from", source.db, code=4).err
+    assert member.count() == 0
+    undelete(member, "key", "--from", source.data, code=1)
+    assert member.get("key") == "value"
 
 
 def test_a_dry_run_needs_the_permission_to_write(member):
