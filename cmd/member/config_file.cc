@@ -2,7 +2,6 @@
 
 #include <absl/strings/escaping.h>
 
-#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
@@ -56,17 +55,15 @@ class ConfigReader {
   }
 
  private:
-  /// Whether a later key or merge has replaced a key. Overriding a merged key is usually
-  /// deliberate.
-  enum class Replaced : std::uint8_t { kNo, kMergedKey, kWrittenKey };
+  /// What has replaced a key or a section around it, if anything.
+  using Replaced = std::optional<YamlNode::Replacement>;
 
   /// The keys around a map, each followed by a dot.
   struct Section {
     std::string path;         ///< as etcd spells and nests them
     std::string written;      ///< as the file does
     bool is_unknown = false;  ///< one of the keys is unknown
-    bool is_merged = false;   ///< one of the keys comes from a merge
-    Replaced replaced = Replaced::kNo;
+    Replaced replaced;
   };
 
   /// A key that etcd ignores, although it was meant to set `flag`.
@@ -81,10 +78,9 @@ class ConfigReader {
   Result<> read_map(const Section& section, const YamlNode& map) {
     if (section.written.size() > kMaxSectionBytes) return {};
     for (const auto& [key, entry] : map.entries) TRUSS_TRY(read_key(section, key, entry));
-    for (const auto& [key, entry] : map.replaced) {
+    for (const auto& [key, entry, by] : map.replaced) {
       Section earlier = section;
-      if (section.replaced == Replaced::kNo)
-        earlier.replaced = entry.is_merged ? Replaced::kMergedKey : Replaced::kWrittenKey;
+      if (!section.replaced) earlier.replaced = by;
       TRUSS_TRY(read_key(earlier, key, entry));
     }
     return {};
@@ -93,14 +89,13 @@ class ConfigReader {
   Result<> read_key(const Section& section, const std::string& key, const YamlNode::Entry& entry) {
     const YamlNode& value = *entry.value;
     if (section.is_unknown && entry.defines_anchor) return {};  // It is meant to be used elsewhere.
-    const bool is_read = !section.is_unknown && section.replaced == Replaced::kNo;
+    const bool is_read = !section.is_unknown && !section.replaced;
     const std::string written = section.written + key;
     // A key that contains a dot would pass for a path, so it is quoted.
     const bool has_dot = key.find('.') != std::string::npos;
     const std::string path = has_dot || !is_read ? "" : ascii_lower(written);
     Section inner = section;
     inner.written = (has_dot ? truss::quoted(written) : written) + ".";
-    inner.is_merged = section.is_merged || entry.is_merged;
     if (const std::string meant = meant_section(section.path, key); !meant.empty()) {
       if (meant == path && value.kind != YamlNode::Kind::kMap &&
           value.kind != YamlNode::Kind::kNull) {
@@ -113,7 +108,7 @@ class ConfigReader {
       return read_map(inner, value);
     }
     if (const Flag* flag = flag_at(path)) {
-      if (!inner.is_merged) written_.insert(flag);
+      if (value.kind != YamlNode::Kind::kNull) written_.insert(flag);
       return read_setting(*flag, written, value);
     }
     if (const Flag* flag = meant_flag(section.path, key)) {
@@ -182,8 +177,8 @@ class ConfigReader {
     const std::string text = value ? join_words(*value, ",") : node.text;
     const bool is_unreadable = !value && node.kind != YamlNode::Kind::kScalar;
     const bool restricts = adds_restriction(flag, is_unreadable ? "true" : text, settings_);
-    if (stray.replaced != Replaced::kNo) {
-      const bool is_needed = restricts || (flag.name == "data-dir" && !text.empty());
+    if (stray.replaced) {
+      const bool is_needed = restricts || (selects_data_dir(flag) && !text.empty());
       return is_needed && would_change(flag, value) ? check_replaced(stray, restricts) : Result<>();
     }
     const bool matters =
@@ -203,13 +198,24 @@ class ConfigReader {
     const auto given = values_.find(&flag);
     const bool is_set =
         given != values_.end() && !same_value(flag, given->second.front(), flag.default_value);
-    const bool was_merged = stray.replaced == Replaced::kMergedKey;
-    // YAML lets a written key win over a merge. In etcd, a later merge wins.
-    if (written_.contains(&flag) ? is_set || (was_merged && restricts) : is_set && was_merged)
-      return {};
-    return refused_at(stray.entry.line, "the key " + place_of(flag) +
-                                            " has no effect, because a repeated key or a merge "
-                                            "(<<) replaces it; keep only one of them");
+    using enum YamlNode::Replacement::Kind;
+    const auto [kind, line] = stray.replaced.value_or(YamlNode::Replacement());
+    const bool is_lifted = kind == kOverride && restricts && written_.contains(&flag);
+    if (kind != kLaterMerge && (is_set || is_lifted)) return {};
+    const std::string alternative = kind == kLaterMerge ? ", or begin the map with a single merge"
+                                    : kind == kOverride && restricts
+                                        ? ", or lift the restriction with '', [] or false"
+                                        : "";
+    return refused_at(stray.entry.line,
+                      "the key " + place_of(flag) +
+                          " has no effect, because a repeated key or a merge (<<) replaces it in "
+                          "line " +
+                          std::to_string(line) + "; keep only one of them" + alternative);
+  }
+
+  /// The default data directory is named after the member.
+  bool selects_data_dir(const Flag& flag) const {
+    return flag.name == "data-dir" || (flag.name == "name" && !settings_.given("data-dir"));
   }
 
   static std::string advice_for(const std::string& place) {
@@ -227,7 +233,7 @@ class ConfigReader {
   Settings& settings_;
   const std::optional<server::CompatLevel> level_;
   std::map<const Flag*, ConfigValue> values_;  ///< no value is empty
-  std::set<const Flag*> written_;              ///< set without a merge, possibly to an empty value
+  std::set<const Flag*> written_;              ///< set to a value, which may be empty but not null
   std::vector<StrayKey> strays_;
 };
 

@@ -11,6 +11,7 @@ namespace truss::member {
 namespace {
 
 using YamlKind = YamlNode::Kind;
+using ReplacementKind = YamlNode::Replacement::Kind;
 
 /// A merge copies entries, so each of them counts towards the expanded size again.
 constexpr std::size_t kMergedEntryBytes = 16;
@@ -219,28 +220,37 @@ class YamlBuilder {
     const bool defines_anchor = !is(YAML_ALIAS_EVENT) && !anchor_name().empty();
     TRUSS_ASSIGN(const YamlNode* value, read_node(depth));
     if (key->plain && key->text == "<<") return merge(*value, line, map);
-    insert(key->text, {line, value, defines_anchor}, map);
+    const auto earlier = map.entries.find(key->text);
+    const bool overrides = earlier != map.entries.end() && earlier->second.is_merged;
+    insert(key->text, {line, value, defines_anchor},
+           {overrides ? ReplacementKind::kOverride : ReplacementKind::kRepetition, line}, map);
     return {};
   }
 
-  static void insert(const std::string& key, const YamlNode::Entry& entry, YamlNode& map) {
+  static void insert(const std::string& key, const YamlNode::Entry& entry,
+                     YamlNode::Replacement replacement, YamlNode& map) {
     const auto [place, is_new] = map.entries.try_emplace(key, entry);
-    if (!is_new) map.replaced.emplace_back(key, std::exchange(place->second, entry));
+    if (!is_new) map.replaced.push_back({key, std::exchange(place->second, entry), replacement});
   }
 
   Result<> merge(const YamlNode& value, std::size_t line, YamlNode& into) {
     const auto sources = value.kind == YamlKind::kList ? value.items : std::vector{&value};
+    YamlNode merged;
     for (auto source = sources.rbegin(); source != sources.rend(); ++source) {
       if ((*source)->kind != YamlKind::kMap)
         return refused_at(line, "<< can merge only maps; give it a map or a list of maps");
       TRUSS_TRY(
           count(kMergedEntryBytes * ((*source)->entries.size() + (*source)->replaced.size()), 0));
-      for (const auto& [key, entry] : (*source)->entries)
-        insert(key, {entry.line, entry.value, entry.defines_anchor, true}, into);
-      into.replaced.insert(into.replaced.end(), (*source)->replaced.begin(),
-                           (*source)->replaced.end());
+      copy_entries(**source, {ReplacementKind::kOverride, line}, merged);
     }
+    copy_entries(merged, {ReplacementKind::kLaterMerge, line}, into);
     return {};
+  }
+
+  static void copy_entries(const YamlNode& from, YamlNode::Replacement replacement, YamlNode& to) {
+    for (const auto& [key, entry] : from.entries)
+      insert(key, {entry.line, entry.value, entry.defines_anchor, true}, replacement, to);
+    to.replaced.insert(to.replaced.end(), from.replaced.begin(), from.replaced.end());
   }
 
   YamlEvents events_;

@@ -6,7 +6,6 @@
 #include <map>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "truss/common/error.h"
@@ -22,6 +21,21 @@ struct YamlNode {
     bool defines_anchor = false;
     bool is_merged = false;
   };
+  /// How one entry of a map replaces another.
+  struct Replacement {
+    enum class Kind : std::uint8_t {
+      kOverride,    ///< a written key replaces a merged one, or a map precedes another in one merge
+      kRepetition,  ///< a key is written twice
+      kLaterMerge,  ///< a merge replaces an earlier key, which other YAML parsers would keep
+    };
+    Kind kind = Kind::kOverride;
+    std::size_t line = 0;  ///< of the key or the merge that wins
+  };
+  struct ReplacedEntry {
+    std::string key;
+    Entry entry;
+    Replacement by;
+  };
 
   Kind kind = Kind::kNull;
   std::size_t line = 0;  ///< counted from 1
@@ -30,8 +44,7 @@ struct YamlNode {
   bool plain = false;
   std::vector<const YamlNode*> items;
   std::map<std::string, Entry> entries;
-  /// The entries that a repeated key or a merge has replaced.
-  std::vector<std::pair<std::string, Entry>> replaced;
+  std::vector<ReplacedEntry> replaced;
 };
 
 /// A YAML document as etcd's parser (go-yaml v2) resolves it. The entries of a map take effect from

@@ -178,7 +178,7 @@ TEST_CASE("config file: a later key or merge replaces the whole earlier value") 
   const auto s = read_config(
       "wal-dir: /w\nclient-transport-security: {key-file: /k}\nname: a\nmax-wals: 1\n"
       "wal-dir:\nclient-transport-security: {cert-file: /c}\n<<: {name: b}\n"
-      "x: &n 2\ny: &n 3\nmax-wals: *n\n");
+      "data-dir: /d\nx: &n 2\ny: &n 3\nmax-wals: *n\n");
   REQUIRE(s);
   CHECK_FALSE(s->given("wal-dir"));
   CHECK_FALSE(s->given("key-file"));
@@ -199,9 +199,15 @@ TEST_CASE("config file: a replacement must not drop a restriction or the data di
         std::string("data-dir: /d\ndata-dir:"), std::string("data-dir: /d\n<<: {data-dir: /e}"),
         "<<: {" + strict + "}\n<<: {client-transport-security: {trusted-ca-file: ''}}",
         std::string("peer-transport-security: {allowed-cn: [a], <<: {allowed-cn: [a, b]}}"),
+        std::string("<<: {data-dir: /d}\n<<: {data-dir: /e}"),
+        std::string("name: a\n<<: {name: b}"), std::string("name: a\nname:"),
+        std::string("peer-transport-security: {<<: {allowed-cn: [a]}, <<: {allowed-cn: [a, b]}}"),
+        "<<: {" + strict + "}\nclient-transport-security: {trusted-ca-file: }",
         std::string("<<: {data-dir: /d}\ndata-dir: ''")}) {
     CHECK_MESSAGE(rejection_of(text).find("a merge (<<) replaces it") != std::string::npos, text);
   }
+  CHECK(rejection_of("data-dir: /d\n\n<<: {data-dir: /e}").find("replaces it in line 3") !=
+        std::string::npos);
   CHECK(rejection_of("Data-Dir: /d\ndata-dir: ''").find("in another case") != std::string::npos);
   for (const std::string& text :
        {open + strict, strict + strict,
@@ -210,6 +216,12 @@ TEST_CASE("config file: a replacement must not drop a restriction or the data di
             "client-transport-security: {<<: {client-cert-auth: true}, client-cert-auth: no}"),
         std::string("data-dir:\ndata-dir: /d\ndata-dir: /e"),
         std::string("<<: [{data-dir: /d}, {data-dir: /e}]"),
+        std::string("<<: {data-dir: /d, data-dir: /e}"),
+        std::string("data-dir: /d\nname: a\n<<: {name: b}"),
+        std::string("<<: {peer-transport-security: {<<: {allowed-cn: [a]}, allowed-cn: []}}"),
+        std::string("peer-transport-security: {<<: [{allowed-cn: []}, {allowed-cn: [a]}]}"),
+        std::string("peer-transport-security: {allowed-cn: [a]}\npeer-transport-security: {<<: "
+                    "{allowed-cn: [b]}}"),
         std::string("data-dir: /d\n<<: {data-dir: /d}"),
         std::string("max-wals: [x]\nmax-wals: 1")}) {
     CHECK_MESSAGE(rejection_of(text).empty(), text);

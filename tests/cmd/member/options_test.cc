@@ -114,7 +114,7 @@ TEST_CASE("options: the machine's address is advertised where etcd listens every
   CHECK(advertised({}).advertise_client_urls == std::vector<std::string>{"http://localhost:2379"});
 }
 
-TEST_CASE("options: settings of TLS that restrict nobody do nothing where no URL is https") {
+TEST_CASE("options: TLS settings that do not restrict access are ignored if no URL uses https") {
   for (const char* word :
        {"--peer-cert-file=/c", "--auto-tls=true", "--peer-trusted-ca-file=/c",
         "--tls-max-version=TLS1.3", "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"}) {
