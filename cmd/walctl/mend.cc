@@ -64,9 +64,11 @@ struct Repairer {
     if (!forced) return std::string();
     if (forced->outcome == waltool::Outcome::kRefuses)
       return fail(Code::kFailedPrecondition, forced->detail);
+    // The refusal names no entry if a salvage keeps more, and the forced start names none if it
+    // only cuts off a torn end.
+    const raft::Index kept = std::max(evidence.member->last_index, forced->last_index);
     judgement.repair.kind = waltool::RepairKind::kRecover;
-    return waltool::describe_discarded(session.files, where, evidence, judgement,
-                                       forced->last_index);
+    return waltool::describe_discarded(session.files, where, evidence, judgement, kept);
   }
 
   /// Works like plan_discard(), for a repair that ends the WAL where a member would.

@@ -264,9 +264,8 @@ TEST_CASE("no command succeeds on a file whose corrupt meta page may hide the la
     CHECK(selected.code == 0);
     CHECK(selected.out == hidden.out);
   }
-  CHECK(
-      run(fs, {"surgery", "remove-bucket", "/torn", "--bucket", "inline", "--to", "/less"}).code ==
-      tool::kFoundWrong);
+  CHECK(run(fs, {"surgery", "remove-bucket", "/torn", "--bucket", "data", "--to", "/less"}).code ==
+        tool::kFoundWrong);
   CHECK(run(fs, {"salvage", "/torn", "--to", "/out"}).code == tool::kFoundWrong);
 }
 

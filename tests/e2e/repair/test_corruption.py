@@ -40,7 +40,7 @@ def add_leftovers(d, _):
 
 
 def surgery(d, operation, *flags):
-    boltctl("surgery", operation, d.db, *flags, "--in-place", "--discard-original")
+    boltctl("surgery", operation, d.db, *flags, "--in-place", "--discard-original", code=None)
 
 
 def use_restored_db(d, half):

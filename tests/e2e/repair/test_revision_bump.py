@@ -1,6 +1,5 @@
 """No recovery that raises the revision reuses a revision or changes the outcome of a logged request."""
 import json
-import os
 import shutil
 
 import pytest
@@ -145,6 +144,7 @@ def test_a_forced_start_without_a_bump_warns(lab):
     member.restart("--force-new-cluster").wait_for_log(WARNING)
 
 
+@pytest.mark.isolated
 def test_a_full_disk_leads_to_keep_revisions(lab):
     source = lab.member(TRUSS, *QUICK)
     for number in range(3):
@@ -153,8 +153,7 @@ def test_a_full_disk_leads_to_keep_revisions(lab):
     disk = SmallDisk(lab, lab.unique_path("disk"), 100, "tmpfs")
     member = lab.member(TRUSS, *QUICK, data=disk.path / "data", start=False)
     run("cp", "-a", "--sparse=always", source.data, member.data)
-    with (disk.path / "filler").open("wb") as filler:
-        os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk.path).free - 10**6)
+    disk.fill(leave=10**6)
     files = sorted(member.data.rglob("*"))
     error = remember(member, code=3).err
     assert "--keep-revisions" in error and "remembering" not in error and sorted(member.data.rglob("*")) == files

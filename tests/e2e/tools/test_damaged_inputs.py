@@ -27,7 +27,7 @@ def original(module_lab):
     put_numbered(first, range(60))
     first.stop()
     member = module_lab.member(TRUSS, *QUICK, start=False)
-    snapctl("restore", first.data, *member.identity_flags)
+    snapctl("restore", first.data, "--keep-revisions", *member.identity_flags)
     put_numbered(member.start(), range(60, 120))
     member.restart().stop()
     os.truncate(member.wal_files[0], 1 << 18)
@@ -129,7 +129,7 @@ def test_an_incomplete_salvage_never_becomes_the_database_of_a_member_with_peers
     data, corrupt = DataDir(member.data), lab.dir / "corrupt.db"
     shutil.copy(data.db, intact := lab.dir / "intact.db")
     zero_pages_with(data, b"value-020-")
-    data.db.rename(corrupt)
+    shutil.move(data.db, corrupt)
     boltctl("salvage", corrupt, "--to", lab.dir / "salvaged.db", code=1)
     assert "differ from its peers" in walctl("repair", data.path, "--backup", lab.dir / "salvaged.db", "--discard-lost", code=5).err
     walctl("repair", data.path, "--backup", intact)
