@@ -5,6 +5,7 @@
 #include "replayed_source.h"
 #include "session.h"
 #include "sources.h"
+#include "truss/client/error_kind.h"
 #include "truss/snaptool/cut.h"
 #include "truss/snaptool/save.h"
 #include "truss/snaptool/temporary_name.h"
@@ -83,6 +84,9 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
   if (!saved) {
     // The member went away; no lock is meant.
     if (saved.error().code == Code::kUnavailable) saved.error().code = Code::kDeadlineExceeded;
+    // etcd calls a read without a user an invalid argument, but the exit code means denied access.
+    if (client::failed_with(saved, client::ErrorKind::kNoUser))
+      saved.error().code = Code::kUnauthenticated;
     return report(console, about_output(session, args, saved.error()));
   }
   tool::Record record;

@@ -58,11 +58,6 @@ bool is_members_own(FileSystem& fs, const std::string& path) {
   return db && datadir::find(fs, path).db == *db;
 }
 
-Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,
-                          std::uint32_t page_size) {
-  return recovery::carries_hash(path, file_bytes, page_size);
-}
-
 Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) {
   auto impl = std::make_unique<Impl>();
   TRUSS_ASSIGN(const std::string db_path, db_path_of(fs, path));

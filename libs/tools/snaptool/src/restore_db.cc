@@ -6,6 +6,7 @@
 #include "image_sink.h"
 #include "truss/bolt/unused_space.h"
 #include "truss/cluster/member_json.h"
+#include "truss/recovery/database_end.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
 #include "truss/schema/membership.h"
@@ -99,12 +100,10 @@ Result<> check_is_etcd(bolt::Tx& tx, const std::string& path) {
 Result<bool> check_outline(FileSystem& fs, const RestoreOptions& options, DbFile& file) {
   const std::string& path = file.path();
   if (is_another_programs(file)) TRUSS_TRY(file.if_unchanged(check_is_etcd(file.tx(), path)));
-  auto hashed = carries_hash(path, file.file_bytes(), file.db().page_size());
-  if (!hashed && !options.skip_hash_check) return Unexpected(hashed.error());
-  const bool has_hash = snap::has_image_hash(file.file_bytes());
-  const bool check = !options.skip_hash_check && (has_hash || !is_members_own(fs, path));
-  if (!has_hash && check) return Unexpected(check_trailer(fs, path, true).error());
-  return check;
+  if (options.skip_hash_check) return false;
+  TRUSS_ASSIGN(const bool has_hash, recovery::ends_with_hash(fs, path));
+  if (has_hash || is_members_own(fs, path)) return has_hash;
+  return Unexpected(check_trailer(fs, path, true).error());
 }
 
 std::uint64_t bytes_before_trailer(const DbFile& file) {

@@ -29,11 +29,6 @@ Result<std::string> db_path_of(FileSystem& fs, const std::string& path);
 /// True for the db of a member's directory: it never has a SHA-256.
 bool is_members_own(FileSystem& fs, const std::string& path);
 
-/// Returns recovery::carries_hash(): whether a file of that size has a SHA-256 after its image.
-/// *Errors:* kCorruption if the file was cut off, or has grown.
-Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,
-                          std::uint32_t page_size);
-
 /// A snapshot or db file, open for reading only, with one transaction on it. Nothing is written,
 /// and no more than some tens of MB of it are in memory at a time.
 /// *Thread:* one.
