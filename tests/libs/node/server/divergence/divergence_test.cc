@@ -173,10 +173,7 @@ TEST_CASE("a compaction reveals a divergence in a running member") {
   put(cluster, "k", "v");
   cluster.world.run_for(std::chrono::seconds(20));
   const std::string name = cluster.follower();
-  for (const char* each : {"a", "b", "c"}) {
-    REQUIRE(mvcc::apply_put(cluster[each]->store(),
-                            {.key = "stray", .value = each == name ? "1" : "0"}));
-  }
+  add_stray_key(cluster, name);
   put(cluster, "later", "v");
   cluster.world.run_for(std::chrono::seconds(20));
   CHECK(found(cluster, cluster.id(name), 0));
@@ -203,8 +200,8 @@ TEST_CASE("a mismatch in the periodic corruption check also reports the keys") {
   put(cluster, "k", "v");
   cluster.world.run_for(std::chrono::seconds(20));
   const std::string name = cluster.follower();
-  REQUIRE(mvcc::apply_put(cluster[name]->store(), {.key = "stray", .value = "bit"}));
+  add_stray_key(cluster, name);
   put(cluster, "later", "v");
-  CHECK(found(cluster, cluster.id(name), 2));
+  CHECK(found(cluster, cluster.id(name), 1));
   CHECK(cluster[cluster.leader()]->maintenance().alarms().size() == 1);
 }

@@ -7,6 +7,7 @@
 #include "peer_cluster.h"
 #include "truss/bolt/bolt.h"
 #include "truss/common/coding.h"
+#include "truss/mvcc/txn.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 
@@ -42,6 +43,15 @@ inline void edit(PeerCluster& cluster, const std::string& name, const Edit& edit
     REQUIRE(tx.commit());
   }
   REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
+}
+
+/// Writes a key on `a`, `b` and `c` without the log, with another value on `odd`. Their revisions
+/// stay equal.
+inline void add_stray_key(PeerCluster& cluster, const std::string& odd) {
+  for (const char* name : {"a", "b", "c"}) {
+    REQUIRE(mvcc::apply_put(cluster[name]->store(),
+                            {.key = "stray", .value = name == odd ? "1" : "0"}));
+  }
 }
 
 inline std::int64_t put(PeerCluster& cluster, const std::string& key, const std::string& value) {

@@ -1,5 +1,7 @@
 #include <doctest/doctest.h>
 
+#include <cerrno>
+
 #include "consensus/lost_data/lost_data_machine.h"
 #include "divergence_tools.h"
 #include "lost_data_tools.h"
@@ -15,6 +17,13 @@ using namespace std::chrono_literals;
 
 /// Several comparisons end within this time.
 constexpr Duration kComparisons = 40s;
+
+void snapshot_early(Config& config) { config.snapshot_count = config.snapshot_catchup_entries = 5; }
+
+std::optional<Duration> drop_transfers(const std::string&, const std::string&,
+                                       const raft::Message& m) {
+  return m.type == raft::MessageType::kTimeoutNow ? std::nullopt : std::optional<Duration>(1ms);
+}
 
 /// A cluster with the key `k`, whose value a test can change on single members.
 struct Diverging {
@@ -122,6 +131,19 @@ TEST_CASE("isolation: it survives a power failure, and needs no quorum") {
   CHECK_FALSE(d.donates(d.wrong));
 }
 
+TEST_CASE("isolation: a marker that cannot be written is written after a later comparison") {
+  Diverging d;
+  d.falsify(d.wrong);
+  d.cluster.disk(d.wrong).inject([](const truss::testing::SimOp& op) {
+    const bool fails = is_point(op.kind) && op.path.find("divergent") != std::string::npos;
+    return fails ? std::optional(truss::testing::SimFault::error(ENOSPC)) : std::nullopt;
+  });
+  CHECK(d.isolated_later() == d.wrong);
+  CHECK_FALSE(d.has_marker(d.wrong));
+  d.cluster.disk(d.wrong).inject(nullptr);
+  CHECK(d.becomes_isolated(d.wrong));
+}
+
 TEST_CASE("isolation: the member votes, but never leads") {
   Diverging d;
   d.isolate_wrong();
@@ -144,22 +166,30 @@ TEST_CASE("isolation: the member votes, but never leads") {
 
 TEST_CASE("isolation: a leader that differs notices it, and gives up leadership") {
   Diverging d;
-  for (const char* name : {"a", "b", "c"}) {
-    REQUIRE(mvcc::apply_put(d.cluster[name]->store(),
-                            {.key = "k", .value = name == d.leader ? "wrong" : "right"}));
-  }
+  add_stray_key(d.cluster, d.leader);
   compact(d.cluster);
   SUBCASE("by a transfer") {}
-  SUBCASE("even if no transfer succeeds") {
-    d.cluster.wire.route = [](const auto&, const auto&, const raft::Message& m) {
-      return m.type == raft::MessageType::kTimeoutNow ? std::nullopt : std::optional<Duration>(1ms);
-    };
-  }
+  SUBCASE("even if no transfer succeeds") { d.cluster.wire.route = drop_transfers; }
   REQUIRE(d.becomes_isolated(d.leader));
   d.cluster.world.run_for(3s);
   CHECK_FALSE(d.cluster[d.leader]->maintenance().status().is_leader);
   CHECK(d.isolated_later() == d.leader);
   put(d.cluster, "later", "v");
+}
+
+TEST_CASE("isolation: a leader sends no snapshot while it hands over") {
+  Diverging d(3, snapshot_early);
+  const std::string behind = d.followers.back();
+  d.cluster.stop(behind);
+  for (int i = 0; i < 30; ++i) put(d.cluster, "k", std::to_string(i));
+  d.cluster.settle();
+  d.cluster.wire.route = drop_transfers;
+  d.tell(d.leader, {d.cluster.id(d.leader), d.new_serial(d.leader), true, d.revision});
+  REQUIRE(d.cluster.start(behind));
+  d.cluster.world.run_for(1500ms);
+  CHECK(has_logged(d.cluster, d.leader, "failed to send a snapshot"));
+  CHECK(d.cluster.wire.counts().snapshots_begun == 0);
+  CHECK(d.cluster[behind].run_until_ready());
 }
 
 TEST_CASE("isolation: a member with another revision differs, even in an idle cluster") {
@@ -195,8 +225,7 @@ TEST_CASE("isolation: it ends when the member agrees again, and can begin a seco
 }
 
 TEST_CASE("isolation: a snapshot from the leader ends it without a comparison") {
-  Diverging d(3,
-              [](Config& config) { config.snapshot_count = config.snapshot_catchup_entries = 5; });
+  Diverging d(3, snapshot_early);
   d.isolate_wrong();
   d.cluster.stop(d.wrong);
   for (int i = 0; i < 30; ++i) put(d.cluster, "k", std::to_string(i));
@@ -229,7 +258,7 @@ TEST_CASE("isolation: a marker counts only for the member and the data that it d
   }
   SUBCASE("a restore voids it") {
     d.cluster.settle();
-    restore(d.cluster, {"a", "b", "c"});
+    restore(d.cluster, {d.wrong});
     REQUIRE_MESSAGE(d.cluster.start(d.wrong), d.cluster.error(d.wrong));
     CHECK_FALSE(d.has_marker(d.wrong));
   }
