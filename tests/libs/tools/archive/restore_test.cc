@@ -195,6 +195,18 @@ TEST_CASE("a state after a change of authentication needs a new base or a flag")
   CHECK(fails(small.dry_run(), Code::kFailedPrecondition, "--allow-outdated-auth"));
 }
 
+TEST_CASE("a change of authentication just before a base is in that base") {
+  SmallArchive small;
+  three_segments(small);
+  small.auth_revision = 2;
+  small.take_base_backup();
+  for (const std::uint64_t revision : {2U, 3U}) {
+    small.writer.header().access = short_digest({}, auth_status_text(false, revision));
+    three_segments(small);
+    CHECK(small.dry_run().has_value() == (revision == 2));
+  }
+}
+
 TEST_CASE("a base that was rewound across a change of authentication serves only later states") {
   SmallArchive small;
   three_segments(small);

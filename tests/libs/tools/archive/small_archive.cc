@@ -8,6 +8,7 @@
 #include "truss/common/testing/memory_logger.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/schema/buckets.h"
+#include "truss/schema/records.h"
 #include "truss/schema/revision.h"
 #include "truss/snaptool/key_source.h"
 #include "write/base_backup.h"
@@ -87,6 +88,8 @@ std::unique_ptr<bolt::DB> SmallArchive::database() {
   REQUIRE(schema::create_buckets(tx));
   for (const auto& record : records_)
     REQUIRE(tx.bucket("key").value()->put(record.first, record.second));
+  REQUIRE(
+      tx.bucket("auth").value()->put(schema::kAuthRevisionKey, schema::encode_u64(auth_revision)));
   REQUIRE(tx.commit());
   return db;
 }

@@ -63,6 +63,7 @@ class SmallArchive {
   std::unique_ptr<Store> store;
   SegmentWriter writer;
   std::string warnings;
+  std::uint64_t auth_revision = 1;  ///< The one in database().
 
  private:
   void change(schema::KeyValueView kv, bool deleted);

@@ -3,10 +3,42 @@
 #include <algorithm>
 #include <map>
 
+#include "format/crypto.h"
 #include "read/segment_cache.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/records.h"
 
 namespace truss::archive {
 namespace {
+
+/// Reads the bucket `auth`, which is near the start of a base backup, and then stops.
+class AuthStatusReader final : public BaseBackupVisitor {
+ public:
+  /// Returns the digest with which ObjectHeader::access begins for the settings in `base_backup`.
+  /// If they cannot be read, no segment has that digest.
+  static std::string digest(const Archive& archive, const ObjectId& base_backup) {
+    AuthStatusReader reader;
+    (void)read_base_backup(*archive.store, archive.keys, base_backup, reader);
+    return short_digest({},
+                        reader.passed_ ? auth_status_text(reader.enabled_, reader.revision_) : "");
+  }
+
+  Result<> on_bucket(ByteView name) override {
+    passed_ = name > schema::bucket_name(schema::BucketId::kAuth);
+    if (passed_) return fail(Code::kCanceled, "the rest of the base backup is not needed");
+    return {};
+  }
+  Result<> on_pair(ByteView key, ByteView value) override {
+    if (key == schema::kAuthEnabledKey) enabled_ = value == "\1";
+    if (key == schema::kAuthRevisionKey) revision_ = schema::decode_u64(value).value_or(0);
+    return {};
+  }
+
+ private:
+  bool passed_ = false;
+  bool enabled_ = false;
+  std::uint64_t revision_ = 0;
+};
 
 /// The first pass of a restore. It reads the segments (files of changes) after a base backup, and
 /// notes each key's last change, the leases, the members and the last usable HashKV.
@@ -31,8 +63,7 @@ class PlanBuilder final : public SegmentVisitor {
 
   void on_segment(const ObjectHeader& header) override {
     compare_access();
-    segment_ = {header.access != plan_.span.base_backup.access, header.revision_before,
-                header.time};
+    segment_ = {!base_has(header.access), header.revision_before, header.time};
   }
 
   Result<> on_event(const Event& event) override {
@@ -67,6 +98,17 @@ class PlanBuilder final : public SegmentVisitor {
     Time time{};
   };
 
+  /// A base backup's header was written before its snapshot, which may thus have later settings.
+  /// They do not count for a timeline's first base backup, which may have been rewound.
+  bool base_has(const std::string& access) {
+    const ObjectHeader& base_backup = plan_.span.base_backup;
+    if (access == base_backup.access) return true;
+    if (base_backup.id.number == 1) return false;
+    if (snapshot_access_.empty())
+      snapshot_access_ = AuthStatusReader::digest(plan_.archive, base_backup.id);
+    return access.starts_with(snapshot_access_);
+  }
+
   /// Called if the state includes a revision of the open segment, or all of that segment. The
   /// settings changed at an unknown point within the first segment that differs.
   void compare_access() {
@@ -88,6 +130,7 @@ class PlanBuilder final : public SegmentVisitor {
   const std::int64_t compact_at_;
   std::string members_;
   std::vector<ClusterHash> hashes_;
+  std::string snapshot_access_;
   Segment segment_;  ///< The segment that is being read.
   /// The last revision before the authentication settings changed, if they have.
   std::optional<std::int64_t> access_until_;

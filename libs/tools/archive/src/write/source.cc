@@ -237,8 +237,7 @@ Result<Source::Access> Source::access() {
                       "cluster; set --endpoints to the members' own addresses");
     }
     TRUSS_ASSIGN(const auto status, std::move(called));
-    const std::string counters =
-        (status.enabled() ? "1 " : "0 ") + std::to_string(status.authrevision());
+    const std::string counters = auth_status_text(status.enabled(), status.authrevision());
     return Access{counters, counters};
   }
   std::string grants;
