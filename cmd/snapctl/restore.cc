@@ -194,6 +194,7 @@ Result<archive::Restored> run_archive_restore(Session& session, const RestoreArg
                                               const archive::Point& point, tool::Console& console) {
   TRUSS_TRY(cluster::recovery_bump(args.revisions));
   archive::RestoreOptions options{point, {}, args.revisions.keep, args.dry_run};
+  options.allow_outdated_auth = args.place.allow_outdated_auth;
   // The archive chooses the default bump, because it knows revisions after the restored one.
   TRUSS_ASSIGN(options.members, selected_members(args, args.revisions.bump));
   TRUSS_ASSIGN(const archive::Archive from,
@@ -275,7 +276,7 @@ void add_archive_flags(tool::Command& command, RestoreArguments& args) {
               &args.revision)
       .example("Restore the state of ten minutes ago:",
                "snapctl restore --from /mnt/backup/etcd --at '10m ago' --data-dir default.etcd");
-  args.place.add_to(command);
+  args.place.add_to(command.add(args.place.outdated_auth_option()));
 }
 
 }  // namespace

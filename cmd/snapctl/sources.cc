@@ -63,7 +63,8 @@ void prepare_sources(Session& session, const ArchiveOptions& place,
     tool::warn_of_ignored(console, "--skip-hash-check,--check-hash,--timeout",
                           "on a backup archive");
   if (std::ranges::any_of(names, archived)) return;
-  tool::warn_of_ignored(console, "--timeline,--decrypt-with", "without a backup archive");
+  tool::warn_of_ignored(console, "--timeline,--decrypt-with,--allow-outdated-auth",
+                        "without a backup archive");
   if (!has_data_dir && std::ranges::none_of(names, tool::names_piped_input))
     tool::warn_of_ignored(console, "--scratch", "without a backup archive or piped input");
 }
