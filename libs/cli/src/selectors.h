@@ -9,6 +9,7 @@
 
 /// The rule for empty selectors, which usually come from unset shell variables: an empty value
 /// selects nothing, and a command fails if only empty values remain for one of its selections.
+/// An empty --prefix alone counts as absent, because every key begins with it.
 namespace truss::tool {
 
 /// Returns what the option or positional argument `name` selects, or "" if it is no selector.
@@ -50,8 +51,8 @@ inline std::string empty_selector(const std::vector<NamedValue>& given) {
     const auto selects = [&](const NamedValue& other) {
       return !other.value.empty() && selected_by(other.name) == selection;
     };
-    if (each.value.empty() && !selection.empty() && std::ranges::none_of(given, selects))
-      return each.name;
+    const bool is_unset = each.value.empty() && !selection.empty() && each.name != "--prefix";
+    if (is_unset && std::ranges::none_of(given, selects)) return each.name;
   }
   return {};
 }

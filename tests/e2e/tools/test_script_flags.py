@@ -30,11 +30,16 @@ def test_an_empty_selector_selects_nothing(data):
     assert snapctl("get", data, "--prefix", "", "--only", "/app/a", "--value-only").out == "old"
 
 
+def test_an_empty_prefix_alone_counts_as_absent(data):
+    assert snapctl("get", data, "--keys-only", "--prefix", "").lines == ["/app/a", "/secrets/b"]
+    assert "is required to select the keys" in snapctl("undelete", "--from", data, "--to", "127.0.0.1:1", "--prefix", "", code=2).err
+
+
 def test_only_empty_selectors_are_an_error(data):
-    for tool, *words in [(snapctl, "get", data, "--prefix"), (snapctl, "get", data, "--at"), (snapctl, "history", data, "--only"),
+    for tool, *words in [(snapctl, "get", data, "--only"), (snapctl, "get", data, "--at"), (snapctl, "history", data, "--only"),
                          (snapctl, "history", data, "--since"), (snapctl, "diff", data, data, "--at-a"), (snapctl, "undelete", "--namespace"),
-                         (walctl, "log", data, "--prefix"), (walctl, "history", data), (walctl, "dump", data, "--entry-type"),
-                         (walctl, "dump", data, "--start-snap"), (boltctl, "dump", data, "key", "--prefix"), (boltctl, "scan", data, "--prefix")]:
+                         (walctl, "history", data), (walctl, "dump", data, "--entry-type"),
+                         (walctl, "dump", data, "--start-snap")]:
         result = tool(*words, "", code=2)
         assert "is empty, so it selects nothing" in result.err and not result.out
     for command in "dump", "keys":

@@ -164,7 +164,7 @@ TEST_CASE("command: an empty selector never widens a selection") {
   CHECK(selected({"--at", "noon", "--at", ""}) == "0 noon");
   CHECK(selected({"--entry-type=", "--entry-type=put"}) == "0 put");
   CHECK(selected({""}) == "2 sample: KEY is empty");
-  CHECK(selected({"--prefix=", "--at", "noon"}) == "2 sample: --prefix is empty");
+  CHECK(selected({"--prefix=", "--at", "noon"}) == "0 noon");
   CHECK(selected({"k", "--at", ""}) == "2 sample: --at is empty");
   CHECK(selected({"--entry-type", ""}) == "2 sample: --entry-type is empty");
 }
