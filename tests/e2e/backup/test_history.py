@@ -69,7 +69,7 @@ def test_a_restored_cluster_begins_a_timeline(member, archive):
     archive.finish(archiver)
     index = int(member.call("maintenance/status")["raftIndex"])
     # The cluster ID and the last revision are the same as before, and the term and index are not lower.
-    archive.replace(member, snapshot).put("a", "second life")
+    archive.replace(member, snapshot, "--keep-revisions").put("a", "second life")
     member.put("b", "alike")
     while int(member.call("maintenance/status")["raftIndex"]) < index:
         member.call("auth/user/list")
@@ -96,7 +96,7 @@ def test_equal_heartbeats_do_not_hide_a_restore(member, archive, encrypted):
     archive.finish(archive.follow(member, *encrypt))
     for life, heartbeats in enumerate((20, 40)):
         if life:
-            archive.replace(member, snapshot)
+            archive.replace(member, snapshot, "--keep-revisions")
         member.put("flag", str(life))
         for _ in range(heartbeats):
             member.put("heartbeat", "alive")
@@ -258,7 +258,7 @@ def test_a_restore_behind_a_proxy_is_noticed(lab, member, archive):
             member.put(f"undone/{life}/{number}", "x")
         archive.caught_up()
         archiver.pause()  # The archiver sees neither the outage nor the lower revision.
-        archive.replace(member, snapshot)
+        archive.replace(member, snapshot, "--keep-revisions")
         for number in range(15 + 15 * life):
             member.put(f"new/{life}/{number}", "x")
         archiver.resume()
@@ -283,7 +283,7 @@ def repeat_history_behind_a_proxy(member, archive, address, *flags, suspension=0
     archive.reaches(last)
     archiver.pause()
     time.sleep(0.3 + suspension)  # A request that is still in flight would fail, and so reveal the restore.
-    archive.replace(member, snapshot)
+    archive.replace(member, snapshot, "--keep-revisions")
     write("new", 60)
     probe = archive.lab.unique_path("probe", ".db")
     wait_for(lambda: archive.snapctl("save", probe, "--endpoints", address, code=None).code == 0, "the proxy to reconnect")
@@ -401,7 +401,7 @@ def test_a_hash_alone_tells_two_compacted_histories_apart(member, archive):
     compact(member, archive.reaches(member.put("a", "old"))["revision"])
     archive.finish(archiver)
     index = int(member.call("maintenance/status")["raftIndex"])
-    compact(member, archive.replace(member, snapshot).put("a", "new"))
+    compact(member, archive.replace(member, snapshot, "--keep-revisions").put("a", "new"))
     while int(member.call("maintenance/status")["raftIndex"]) < index + 10:
         member.call("auth/user/list")
     archiver = archive.follow(member)

@@ -63,7 +63,7 @@ class World:
             self.settle()
             for archiver in self.archivers:
                 archiver.kill()
-        self.change(lambda: self.archive.replace(self.member, snapshot))
+        self.change(lambda: self.archive.replace(self.member, snapshot, "--keep-revisions"))
         self.write()
         if self.encrypt:
             self.archive.finish(self.follow_in_new_timeline())

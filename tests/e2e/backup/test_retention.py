@@ -50,7 +50,7 @@ def test_a_held_backup_stays_while_it_is_unreadable(member, bucket, bucket_archi
     snapshot = archive.save(member)
     archiver = archive.follow(member, *flags)
     archive.reaches(member.put("precious", "only in timeline 1"))
-    archive.replace(member, snapshot)
+    archive.replace(member, snapshot, "--keep-revisions")
     archive.wait_status(lambda status: len(status["spans"]) == 2, "a second timeline", archiver)
     bucket.backend.rule = lambda method, key, *_: method == "GET" and "timeline-000001/" in key and s3.error(403, code)
     archive.command("base-backup")
