@@ -184,7 +184,9 @@ class Scene:
         before = self.files()
         result = run("bash", "-o", "pipefail", "-c", line, env=self.env, cwd=self.root, code=None, timeout=1800)
         # The verdicts of these two commands depend on the machine.
-        codes = (0, 1) if self.mentions("peerbench (doctor|heartbeat)") else (1,) if self.mentions("snapctl diff") else (0,)
+        codes = (0, 1) if self.mentions("peerbench (doctor|heartbeat)") else (0,)
+        if self.mentions("snapctl diff|surgery (copy-page|update-meta)"):  # These operations corrupt the intact file of the test.
+            codes = (1,)
         assert result.code in codes and "has no effect" not in result.err, result.output
         changed = [path for path, time in self.files().items() if before.get(path) != time]
         self.use_output(result)
