@@ -58,7 +58,7 @@ def test_single_keys_by_time(lab, member, archive):
     chosen = archive.json_lines("restore", "--at", tuesday, "--dry-run", "--data-dir", lab.dir / "new")[0]
     assert (chosen["requestedTime"], chosen["archivedRevision"], chosen["keys"]) == (tuesday, 2, 1)
     assert "the nearest later restorable state" in archive.command("get", "--at", "2d ago", code=2).err
-    assert "invalid time" in archive.command("restore", "--at", "", "--dry-run", code=2).err
+    assert "--at is empty" in archive.command("restore", "--at", "", "--dry-run", code=2).err
     assert "old" in archive.drill(member, "--max-age=1ms", "--metrics", lab.dir / "drill.prom", code=1)["error"]
     assert "\ntruss_archive_drill_success 0\n" in (lab.dir / "drill.prom").read_text()
     os.mkfifo(lab.dir / "pipe")
