@@ -43,7 +43,7 @@ struct StartForecast {
   Outcome outcome = Outcome::kRefuses;
   std::vector<Case> cases{};  ///< the rows of the recovery table that apply, in order; never empty
   std::string detail{};       ///< what is missing, or the member's error message
-  /// With kRepairs, the last entry of the repaired directory. With Case::kNoCopy, the last entry
+  /// After a repair, the last entry of the repaired directory. With Case::kNoCopy, the last entry
   /// that giving up the lost ones keeps, or 0 if a salvage of the database keeps more.
   raft::Index last_index{};
   bool opens = false;  ///< the member can open the files as they are
