@@ -2,8 +2,8 @@
 import pytest
 
 from e2e.backup import s3
-from e2e.backup.archive import against_etcd, freeze
-from harness import GatewayError, b64, wait_for
+from e2e.backup.archive import against_etcd, freeze, new_member
+from harness import GatewayError, MutualTls, b64, etcd, truss, wait_for
 
 LOGIN = "--user=root:secret"
 
@@ -111,3 +111,18 @@ def test_a_new_password_is_restored(member, archive):
     archive.replace(member, archive.address)
     with pytest.raises(GatewayError, match="authentication failed"):
         member.call("auth/authenticate", name="app", password="old")
+
+
+@pytest.mark.parametrize("kind", [truss("3.4"), etcd("3.4")], ids=str)
+def test_auth_enable_is_noticed_with_a_client_certificate_and_without_auth_status(lab, kind, archive):
+    tls = MutualTls(lab.certificates)
+    member = new_member(lab, kind, tls=tls)
+    for words in ("user", "add", "root:secret"), ("user", "add", "client:secret"), ("role", "add", "root"):
+        member.ctl(*words)
+    for user in "root", "client":
+        member.ctl("user", "grant-role", user, "root")
+    archiver = archive.follow(member.client_url, *tls.client.flags)
+    member.ctl("auth", "enable")
+    archive.wait_status(lambda status: status["spans"][0]["bases"] == 2, "a new base", archiver)
+    archive.finish(archiver)
+    assert archiver.log.count("following") == 1
