@@ -95,7 +95,7 @@ def test_without_a_database_the_entries_before_a_lost_one_are_kept(lab, deleted)
 
 def test_a_write_that_is_corrupt_in_both_files_costs_one_key(lab):
     member = stopped_with_keys(lab, 100)
-    put_keys(member.start(), "key", 101, 110)
+    put_keys(member.start("--backend-batch-interval=1h"), "key", 101, 110)  # The last transaction then holds the lost write.
     member.put("lost", "needle-value")
     put_keys(member, "key", 111, 120)
     member.stop()
