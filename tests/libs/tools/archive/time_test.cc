@@ -74,6 +74,18 @@ TEST_CASE("a time at which the clock was behind does not select a later state") 
   CHECK(fails(small.keys_at({second(2 * kMonth + 31)}), Code::kOutOfRange, "set back"));
 }
 
+TEST_CASE("an archiver that started with its clock behind leaves no usable gap") {
+  SmallArchive small;
+  small.put("a", "written after the requested time");
+  small.writer.header().time = second(25);
+  small.writer.header().steady_time = second(kMonth + 25);
+  const std::string bytes = small.writer.close().value();
+  REQUIRE(put_object(*small.store, small.writer.last().id.name(), bytes));
+  small.jump_clock(kMonth);
+  small.close_segment();
+  CHECK(fails(small.keys_at({second(kMonth)}), Code::kOutOfRange, "set back"));
+}
+
 TEST_CASE("a clock that is ahead expires nothing") {
   SmallArchive small;
   for (const int jump : {0, kMonth, 0}) {

@@ -116,6 +116,14 @@ Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>
   return found;
 }
 
+/// Returns how far the wall clock of the segment's writer is known to have been set back. An
+/// archiver that starts with a wrong clock sees no jump, but its times trail the archive's own
+/// clock.
+Time::duration clock_set_back(const ObjectHeader& segment) {
+  const Time::duration jump(-segment.clock_step_ms), trail = segment.steady_time - segment.time;
+  return trail > std::chrono::minutes(1) ? std::max(jump, trail) : jump;
+}
+
 /// The point at which archiving continued after a gap.
 struct Resumption {
   Time time;
@@ -158,7 +166,7 @@ class TimeLocator {
     const Time gap_start = preceding_->last.time, gap_end = preceding_->resumed->time;
     // If the clock had been set back before the gap, the gap may be its return to the right time.
     // The states before the gap can then be later than the requested time.
-    const Time::duration set_back(-preceding_->last.clock_step_ms);
+    const Time::duration set_back = clock_set_back(preceding_->last);
     if (set_back >= std::chrono::seconds(1) && gap_end - gap_start > set_back / 2) {
       return fail(Code::kOutOfRange,
                   "the archive has no reliable state for " + time_text(time_) +
