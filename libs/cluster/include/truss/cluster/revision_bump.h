@@ -2,23 +2,17 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "truss/common/error.h"
 
-/// The flags `--bump-revision` and `--mark-compacted`, which every recovery method offers with the
-/// meaning that `etcdutl snapshot restore` gives them. A recovery can lose writes, and without the
-/// flags, new writes then reuse the revisions of the lost ones. Thread: any.
+/// The flags `--bump-revision` and `--mark-compacted`, as `member --force-new-cluster` offers them,
+/// with the meaning that `etcdutl snapshot restore` gives them. For the tools, see recovery_rule.h.
+/// A recovery can lose writes, and without the flags, new writes then reuse the revisions of the
+/// lost ones. Thread: any.
 namespace truss::cluster {
 
 /// The flags as messages recommend them. A billion covers a week at 1,500 writes per second.
 inline constexpr const char* kRevisionBumpFlags = "--bump-revision 1000000000 --mark-compacted";
-
-/// Returns the command line `words`, followed by the recommended flags.
-inline std::vector<std::string> with_revision_bump(std::vector<std::string> words) {
-  words.insert(words.end(), {"--bump-revision", "1000000000", "--mark-compacted"});
-  return words;
-}
 
 /// Returns the warning for a recovery that does not raise the revision.
 inline std::string revision_reuse_warning() {
