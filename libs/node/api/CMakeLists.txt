@@ -23,6 +23,7 @@ truss_library(api
     src/services/kv_service.cc
     src/services/lease_service.cc
     src/calls/local_calls.cc
+    src/calls/local_logins.cc
     src/services/lock_service.cc
     src/services/maintenance_service.cc
     src/calls/method.cc

@@ -1,4 +1,5 @@
 """A member whose WAL has been deleted acknowledges no more writes, and still lets an operator save its data."""
+import os
 import shutil
 
 import pytest
@@ -69,6 +70,19 @@ def test_a_write_that_can_never_commit_does_not_block_the_login(lab):
         assert "authentication failed" in member.ctl("--user=root:wrong", "snapshot", "save", lab.dir / "saved.db", code=None).err
         member.ctl("--user=root:secret", "snapshot", "save", lab.dir / "saved.db")
         assert "before" in snapctl("get", lab.dir / "saved.db", "before").out
+
+
+def test_no_other_member_accepts_a_token_that_was_issued_without_raft(lab):
+    key = lab.write("key", os.urandom(40))
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=[f"--auth-token=jwt,sign-method=HS256,priv-key={key}", "--turn-clients-away=false"])
+    leader, (deleted, _) = cluster.leader(), cluster.followers()
+    leader.enable_auth()
+    deleted.ctl("--user=root:secret", "get", "key")  # The member has applied the change.
+    shutil.rmtree(deleted.data)
+    deleted.wait_for_log(DELETED)
+    token = deleted.http("/v3/auth/authenticate", {"name": "root", "password": "secret"}).json["token"]
+    read = {"key": "YQ==", "serializable": True}
+    assert [member.http("/v3/kv/range", read, headers={"Authorization": token}).status for member in (deleted, leader)] == [200, 401]
 
 
 def test_a_busy_member_survives_the_deletion(lab):

@@ -6,6 +6,7 @@
 
 #include "admission/client_quota.h"
 #include "admission/read_admission.h"
+#include "calls/local_logins.h"
 #include "calls/observed.h"
 #include "codec/kv_codec.h"
 #include "truss/api/api.h"
@@ -40,6 +41,7 @@ struct Context {
   ReadAdmission& read_admission;
   std::atomic<bool> stopping{false};  ///< long work that nobody began is refused
   ClientQuota waiting_requests{kMaxWaitingRequestBytes};
+  LocalLogins local_logins{};
 
   /// How much may wait unsent for one client, by what a stream usually lets wait.
   std::size_t unsent_limit(std::size_t usual) const {

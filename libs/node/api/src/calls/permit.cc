@@ -20,6 +20,7 @@ Result<auth::AuthInfo> look_up_caller(const Context& context, const CallInfo& in
   if (info.verified_user) return auth::AuthInfo{*info.verified_user, users.revision()};
   if (info.token) {
     auto found = users.info_from_token(*info.token);
+    if (!found) found = context.local_logins.find(context.server, *info.token);
     if (!found) return Unexpected(auth::errors::invalid_auth_token());
     return *std::move(found);
   }

@@ -5,7 +5,6 @@
 
 #include "services/auth_service.h"
 
-#include <algorithm>
 #include <memory>
 #include <string>
 
@@ -23,13 +22,6 @@
 namespace truss::api {
 namespace {
 
-bool has_deleted_wal(const server::Server& member) {
-  if (member.serving_state() == server::ServingState::kServing) return false;
-  return std::ranges::any_of(
-      member.maintenance().status().serving.faults,
-      [](const server::ActiveFault& active) { return active.fault == server::Fault::kDeletedWal; });
-}
-
 /// One Authenticate call. This member checks the password locally, then proposes the token through
 /// raft. If users or roles changed in between, the password may have changed too, so it is checked
 /// again.
@@ -43,7 +35,7 @@ class Login : public std::enable_shared_from_this<Login> {
         requester_(info.requester),
         work_(info.cost != nullptr ? &info.cost->work : nullptr),
         host_(info.caller.host()),
-        is_local_(has_deleted_wal(context.server)),
+        is_local_(LocalLogins::are_needed(context.server)),
         user_(std::move(user)),
         password_(std::move(password)),
         done_(std::move(done)) {}
@@ -69,10 +61,7 @@ class Login : public std::enable_shared_from_this<Login> {
 // 2. check() compares the password with its hash, and records the auth store's revision.
 // 3. assign() proposes the token through raft.
 // 4. answer() responds, or returns to step 2 if the auth store's revision has changed.
-//
-// A member whose WAL has been deleted skips raft in steps 1 and 3, because an operator must be able
-// to save its data, and its cluster may never commit again. Such a member receives no more writes,
-// so a password opens only the data that it opened before. No other member knows the token.
+// A member that needs LocalLogins skips raft in steps 1 and 3.
 
 void Login::begin(Context& context, const CallInfo& info, std::string user, std::string password,
                   Done done) {
@@ -104,16 +93,14 @@ void Login::check() {
 }
 
 void Login::assign(std::uint64_t checked_revision) {
+  if (is_local_) {
+    const server::AuthResult issued{.token =
+                                        context_.local_logins.issue({user_, checked_revision})};
+    return answer(checked_revision,
+                  server::ApplyResponse{context_.server.store().current_revision(), issued});
+  }
   auto simple_token = context_.server.auth_store().token_prefix();
   if (!simple_token) return refuse(std::move(simple_token).error());
-  if (is_local_) {
-    // A request with this token waits for the entry with the token's index, and none has index 0.
-    auto token = context_.server.auth_store().authenticate({user_, *std::move(simple_token)}, 0);
-    if (!token) return refuse(std::move(token).error());
-    return answer(checked_revision,
-                  server::ApplyResponse{context_.server.store().current_revision(),
-                                        server::AuthResult{.token = *std::move(token)}});
-  }
   etcdserverpb::InternalAuthenticateRequest request;
   request.set_name(user_);
   request.set_simple_token(*std::move(simple_token));
