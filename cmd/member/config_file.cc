@@ -196,8 +196,8 @@ class ConfigReader {
   Result<> check_replaced(const StrayKey& stray, bool restricts) const {
     const Flag& flag = *stray.flag;
     const auto given = values_.find(&flag);
-    const bool is_set =
-        given != values_.end() && !same_value(flag, given->second.front(), flag.default_value);
+    const bool is_set = given != values_.end() &&
+                        !(restricts && same_value(flag, given->second.front(), flag.default_value));
     using enum YamlNode::Replacement::Kind;
     const auto [kind, line] = stray.replaced.value_or(YamlNode::Replacement());
     const bool is_lifted = kind == kOverride && restricts && written_.contains(&flag);

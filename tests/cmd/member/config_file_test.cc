@@ -216,6 +216,7 @@ TEST_CASE("config file: a replacement must not drop a restriction or the data di
             "client-transport-security: {<<: {client-cert-auth: true}, client-cert-auth: no}"),
         std::string("data-dir:\ndata-dir: /d\ndata-dir: /e"),
         std::string("<<: [{data-dir: /d}, {data-dir: /e}]"),
+        std::string("<<: {name: a}\nname: default"),
         std::string("<<: {data-dir: /d, data-dir: /e}"),
         std::string("data-dir: /d\nname: a\n<<: {name: b}"),
         std::string("<<: {peer-transport-security: {<<: {allowed-cn: [a]}, allowed-cn: []}}"),
