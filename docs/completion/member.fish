@@ -23,7 +23,7 @@ complete -c member -l experimental-memory-mlock -d 'Deprecated alias of --memory
 complete -c member -l quota-backend-bytes -x -d 'Maximum size of the database file, in bytes. Above this size, the member raises the NOSPACE alarm and the cluster rejects puts. 0 means 2 GiB; a negative value disables the quota.'
 complete -c member -l backend-bbolt-freelist-type -x -a 'map array' -d 'Data structure that tracks the free pages of the database: map or array. (etcd 3.5 and later)'
 complete -c member -l experimental-backend-bbolt-freelist-type -x -d 'Deprecated alias of --backend-bbolt-freelist-type: the data structure (map or array) that tracks free database pages. (etcd 3.4 to 3.6)'
-complete -c member -l backend-batch-interval -x -d 'Maximum time before applied changes are committed to the database file. 0 means 100ms, and up to 5s while small writes keep coming.'
+complete -c member -l backend-batch-interval -x -d 'Maximum time before applied changes are committed to the database file. 0 means 100ms. A longer interval saves disk writes, but a copy of the file then lacks more writes.'
 complete -c member -l backend-batch-limit -x -d 'Maximum number of operations in one commit to the database file. 0 means 10000.'
 complete -c member -l auto-defrag -d 'Shrink the database file automatically, in the background, when at least a fifth of it is free.'
 complete -c member -l scrub-bytes-per-second -x -d 'Maximum rate, in bytes per second, at which the member reads its database from the disk in the background to verify the checksums. 0 disables this check; reads are still verified.'

@@ -36,6 +36,7 @@ _snapctl() {
   --password) return ;;
   --dial-timeout) return ;;
   --command-timeout) return ;;
+  --consistency) COMPREPLY=($(compgen -W 'l s' -- "$word")); return ;;
   --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --max-age) return ;;
   --rev) return ;;
@@ -44,9 +45,9 @@ _snapctl() {
   --initial-cluster) return ;;
   --initial-cluster-token) return ;;
   --initial-advertise-peer-urls) return ;;
-  --bump-revision) return ;;
   --initial-memory-map-size) return ;;
   --timeout) return ;;
+  --bump-revision) return ;;
   --from) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --at) return ;;
   --timeline) return ;;
@@ -60,6 +61,7 @@ _snapctl() {
   --at-b) return ;;
   --descriptors) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --namespace) return ;;
+  --deleted-at) return ;;
   --if-changed) COMPREPLY=($(compgen -W 'refuse skip overwrite' -- "$word")); return ;;
   --since) return ;;
   --to) COMPREPLY=($(compgen -d -- "$word")); return ;;
@@ -79,7 +81,7 @@ _snapctl() {
   case "$path" in
   'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff get undelete history archive keygen drill prune base-backup --output --write-out --no-progress --help --help-all' -- "$word")) ;;
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --consistency --help --help-all' -- "$word")) ;;
   'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --in-use --scratch --wal-dir --help --help-all' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
@@ -89,12 +91,12 @@ _snapctl() {
   'snapctl verify') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --skip-hash-check --scratch --help --help-all' -- "$word")) ;;
   'snapctl restore') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --data-dir --wal-dir --name --initial-cluster --all-members --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --rev --keep-revisions --timeline --retry-for --decrypt-with --scratch --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --data-dir --wal-dir --name --initial-cluster --all-members --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --initial-memory-map-size --timeout --dry-run --keep-revisions --bump-revision --mark-compacted --from --at --rev --allow-outdated-auth --timeline --retry-for --decrypt-with --scratch --help --help-all' -- "$word")) ;;
   'snapctl diff') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --rev-a --rev-b --at-a --at-b --touched --values --redact --skip-hash-check --wal-dir --timeline --retry-for --decrypt-with --scratch --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl get') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --at --keys-only --unencrypted --value-only --redact --skip-hash-check --wal-dir --timeline --retry-for --decrypt-with --scratch --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --namespace --from --endpoints --rev --at --if-changed --unguarded --dry-run --wal-dir --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl history') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --wal-dir --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --rev-a --rev-b --at-a --at-b --touched --values --redact --skip-hash-check --wal-dir --timeline --retry-for --decrypt-with --scratch --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --consistency --help --help-all' -- "$word")) ;;
+  'snapctl get') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --at --keys-only --unencrypted --value-only --redact --skip-hash-check --wal-dir --timeline --retry-for --decrypt-with --scratch --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --consistency --help --help-all' -- "$word")) ;;
+  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --namespace --from --endpoints --deleted-at --rev --at --if-changed --unguarded --dry-run --wal-dir --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --consistency --help --help-all' -- "$word")) ;;
+  'snapctl history') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --wal-dir --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --consistency --help --help-all' -- "$word")) ;;
   'snapctl archive') COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --encrypt-to --every --keep --keep-bases --base-every --hash-every --new-timeline --listen-metrics --s3-sse --s3-sse-kms-key-id --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
   'snapctl keygen') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --help --help-all' -- "$word")) ;;

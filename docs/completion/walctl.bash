@@ -35,6 +35,7 @@ _walctl() {
   --by) COMPREPLY=($(compgen -W 'prefix key operation user' -- "$word")); return ;;
   --duration) return ;;
   --backup) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --v2-deprecation) COMPREPLY=($(compgen -W 'write-only-drop-data write-only-skip-check' -- "$word")); return ;;
   --initial-cluster) return ;;
   --name) return ;;
   --initial-cluster-token) return ;;
@@ -58,11 +59,11 @@ _walctl() {
   'walctl fsck') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help --help-all' -- "$word")) ;;
   'walctl repair') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --dry-run --backup --discard-lost --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --dry-run --backup --discard-lost --v2-deprecation --help --help-all' -- "$word")) ;;
   'walctl survey') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help --help-all' -- "$word")) ;;
   'walctl reset-members') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --initial-cluster --name --initial-cluster-token --bump-revision --mark-compacted --undo --dry-run --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --initial-cluster --name --initial-cluster-token --keep-revisions --bump-revision --mark-compacted --v2-deprecation --undo --dry-run --help --help-all' -- "$word")) ;;
   'walctl migrate') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --target-version --force --dry-run --help --help-all' -- "$word")) ;;
   esac
