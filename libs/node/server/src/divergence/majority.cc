@@ -42,6 +42,8 @@ bool agrees_with_majority(const MemberData& data, const std::vector<MemberData>&
       members, [&](const MemberData& voter) { return members_are_identical(data, voter); });
 }
 
+/// A conflict with one voter of the majority is not enough. The voters are identical only at the
+/// compared revision, so that voter may be the one that went wrong afterwards.
 bool differs_from_majority(const MemberData& data, const std::vector<MemberData>& members) {
   return std::ranges::any_of(members, [&](const MemberData& model) {
     return holds_for_majority(members, [&](const MemberData& voter) {

@@ -95,6 +95,13 @@ TEST_CASE("majority: a revision that the log cannot explain is a difference") {
   CHECK(verdict_on(members_at("AAA", {{90, 51}, {90, 50}, {95, 53}})) == "===");
 }
 
+TEST_CASE("majority: a conflict with one voter of an identical majority proves nothing") {
+  // The last member is still computing its hashes, and the second one's revision is unknown.
+  CHECK(verdict_on(members_at("AA-", {{90, 50}, {0, 0}, {90, 51}})) == "==?");
+  // The complete comparison shows that the first member has missed a write.
+  CHECK(verdict_on(members_at("AAA", {{90, 50}, {90, 51}, {90, 51}})) == "x==");
+}
+
 TEST_CASE("majority: voters with conflicting revisions are compared where a majority can be") {
   CHECK(revision_of_majority(members_at("---", {{90, 80}, {90, 50}, {91, 51}})) == 51);
   CHECK(revision_of_majority(members_at("---", {{90, 20}, {90, 50}, {91, 51}})) == 50);
