@@ -48,7 +48,8 @@ void DivergenceResponse::raise_alarm(std::int64_t revision) {
   if (std::ranges::count(alarms, AlarmType::kCorrupt, &AlarmMember::alarm) > 0) return;
   member_.logger().error(
       "the voters have different data, and no majority is identical; raising the CORRUPT alarm; "
-      "choose the member to keep, and replace the others (see docs/guides/troubleshooting.md)",
+      "stop all members, start the one to keep with --force-new-cluster, disarm the alarm, and add "
+      "the others again with empty data directories (see docs/guides/troubleshooting.md)",
       {{"revision", revision}});
   propose_corrupt_alarm(proposer_, raft::kNoNode);
 }
