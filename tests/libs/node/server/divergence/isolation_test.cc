@@ -271,6 +271,33 @@ TEST_CASE("isolation: a marker counts only for the member and the data that it d
   }
 }
 
+TEST_CASE("isolation: a new member receives the leader's database, which may differ from the log") {
+  Diverging d;
+  SUBCASE("all voters differ from the log") {
+    for (const char* name : {"a", "b", "c"}) d.falsify(name, "chosen");
+  }
+  SUBCASE("a cluster without an identical majority is forced from one member") {
+    d.falsify(d.followers.back(), "third");
+    d.falsify(d.wrong, "chosen");
+    REQUIRE(d.cluster.run_until([&] { return d.has_alarm(); }));
+    for (const char* name : {"a", "b", "c"}) d.cluster.stop(name);
+    d.cluster.config(d.wrong).force_new_cluster = true;
+    start_until_ready(d.cluster, d.wrong);
+    std::string disarm;
+    PbWriter writer(disarm);
+    writer.put_varint(1, 2);  // DEACTIVATE
+    writer.put_varint(3, 2);  // CORRUPT
+    REQUIRE(*d.cluster[d.wrong].ask(Op::kAlarm, disarm));
+  }
+  d.cluster.world.run_for(kComparisons);
+  REQUIRE(d.cluster.add(d.cluster.leader(), "d"));
+  REQUIRE_MESSAGE(d.cluster.join("d"), d.cluster.error("d"));
+  REQUIRE(d.cluster["d"].run_until_ready());
+  CHECK(d.cluster["d"].get("k") == "chosen");
+  CHECK(d.isolated_later().empty());
+  CHECK_FALSE(d.has_alarm());
+}
+
 TEST_CASE("isolation: an outdated verdict, or one from another member, changes nothing") {
   Diverging d;
   d.cluster[d.leader].upkeep_thread().hang(true);

@@ -1,6 +1,7 @@
 #include "consensus/replication/log_retention.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "truss/common/check.h"
 
@@ -16,7 +17,19 @@ constexpr std::uint64_t kEntriesKeptAlone = 500;
 /// Many entries pile up while a snapshot is sent, and freeing them at once would delay heartbeats.
 constexpr std::uint64_t kMaxEntriesPerCompaction = 20'000;
 
+/// Whether the log is complete, and an earlier process has continued it after the bootstrap.
+bool has_inherited_history(const raft::MemoryStorage& log) {
+  return log.first_index() == raft::Index{1} &&
+         log.term(log.last_index()).value_or(raft::Term()) > kBootstrapTerm;
+}
+
 }  // namespace
+
+LogRetention::LogRetention(const ThisMember& member, raft::MemoryStorage& log, raft::Index snapshot)
+    : member_(member),
+      log_(log),
+      snapshot_(snapshot),
+      must_drop_first_entry_(has_inherited_history(log)) {}
 
 std::uint64_t LogRetention::max_bytes() const {
   return std::min(member_.config.snapshot_catchup_bytes, kUnneededLogBytes);
@@ -41,7 +54,9 @@ bool LogRetention::note_applied(const raft::RawNode& node, const raft::ConfState
   // may still end early or hold entries that have been replaced.
   raft::Index index = std::min(applied, log_.hard_state().commit);
   if (index <= snapshot_) return false;
-  if (index - snapshot_ <= kMemorySnapshotEvery && log_.payload_bytes() <= max_bytes()) {
+  if (std::exchange(must_drop_first_entry_, false)) {
+    compact_to_ = std::max(compact_to_, raft::Index{1});
+  } else if (index - snapshot_ <= kMemorySnapshotEvery && log_.payload_bytes() <= max_bytes()) {
     return false;
   }
   TRUSS_CHECK(index <= log_.last_index(), "the log would be compacted beyond its synced entries");

@@ -9,12 +9,15 @@
 namespace truss::server {
 
 /// Decides how much of the log stays in memory for followers that lag, and drops the rest.
+///
+/// A database that this process found on disk may differ from what the log would produce. The log's
+/// first entry is then dropped once it is applied, so that a new member receives the database.
+///
 /// Lives on: raft executor.
 class LogRetention {
  public:
   /// `log` starts after the snapshot at index `snapshot`.
-  LogRetention(const ThisMember& member, raft::MemoryStorage& log, raft::Index snapshot)
-      : member_(member), log_(log), snapshot_(snapshot) {}
+  LogRetention(const ThisMember& member, raft::MemoryStorage& log, raft::Index snapshot);
 
   /// The snapshots on their way to peers. The entries after them stay in memory.
   SnapshotSends& sends() { return sends_; }
@@ -36,6 +39,7 @@ class LogRetention {
   SnapshotSends sends_;
   raft::Index snapshot_;    ///< the index of the newest snapshot, on disk or in memory
   raft::Index compact_to_;  ///< the entries up to this one may be dropped
+  bool must_drop_first_entry_;
 };
 
 }  // namespace truss::server
