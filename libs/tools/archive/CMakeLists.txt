@@ -18,6 +18,7 @@ truss_library(archive
     src/read/history.cc
     src/read/lease_table.cc
     src/read/locate.cc
+    src/read/next_access.cc
     src/read/read_base_backup.cc
     src/read/replay.cc
     src/read/restore.cc

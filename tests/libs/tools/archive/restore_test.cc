@@ -195,6 +195,68 @@ TEST_CASE("a state after a change of authentication needs a new base or a flag")
   CHECK(fails(small.dry_run(), Code::kFailedPrecondition, "--allow-outdated-auth"));
 }
 
+TEST_CASE("the next read of the authentication settings decides about unconfirmed revisions") {
+  SmallArchive small;
+  small.writer.header().access = "settings+random";
+  small.close_segment();
+  small.take_base_backup();
+  small.put("confirmed", "1");
+  small.writer.header().access_revision = 2;
+  small.put("unconfirmed", "1");
+  small.close_segment(false);
+  CHECK(small.dry_run() == 3);
+  bool changed = false;
+  SUBCASE("the same settings") {
+    small.close_segment();
+    small.writer.header().access = "a later change";
+  }
+  SUBCASE("other settings") {
+    small.close_segment(false);
+    small.writer.header().access = "enabled";
+    changed = true;
+  }
+  SUBCASE("a new timeline") {
+    SUBCASE("with the same settings") {}
+    SUBCASE("with other settings") { changed = true; }
+    small.begin_timeline();
+    small.writer.header().access = changed ? "enabled" : "settings+other random";
+  }
+  small.close_segment();
+  const Point point{.revision = 3, .timeline = 1};
+  CHECK(fails(small.dry_run(point), Code::kFailedPrecondition, "is --rev 2") == changed);
+  CHECK(small.dry_run(point, changed) == 3);
+  CHECK(small.dry_run({.revision = 2, .timeline = 1}) == 2);
+}
+
+TEST_CASE("an older archive needs the flag between the two polls around a change") {
+  SmallArchive small;
+  const auto poll = [&](const std::string& access) {
+    small.writer.note(Tag::kMembers, ByteView("default=http://localhost:2380"));
+    small.writer.header().access = access;
+  };
+  const auto put = [&] {
+    small.put("a", "1");
+    small.close_segment(false);
+  };
+  put();
+  put();
+  poll("");
+  for (int i = 0; i < 20; ++i) put();
+  CHECK(small.dry_run() == 23);
+  poll("enabled");
+  put();
+  for (const std::int64_t revision : {2, 3})
+    CHECK(small.dry_run({.revision = revision}) == revision);
+  for (const Point& point :
+       {Point{.revision = 4}, Point{.revision = 23}, Point{second(41)}, Point{}}) {
+    CHECK(fails(small.dry_run(point), Code::kFailedPrecondition, "is --rev 3"));
+    CHECK(small.dry_run(point, true));
+  }
+  overwrite(small.path({1, 10}), "corrupt");
+  CHECK(small.dry_run({.revision = 2}) == 2);
+  CHECK(fails(small.dry_run({.revision = 4}), Code::kFailedPrecondition, "is --rev 3"));
+}
+
 TEST_CASE("a change of authentication just before a base is in that base") {
   SmallArchive small;
   three_segments(small);

@@ -75,7 +75,8 @@ void SmallArchive::change(schema::KeyValueView kv, bool deleted) {
   records_.emplace(schema::RevisionKey({revision, 0}, deleted).view(), canonical(kv, buffer));
 }
 
-void SmallArchive::close_segment() {
+void SmallArchive::close_segment(bool confirmed) {
+  if (confirmed) writer.header().access_revision = writer.header().revision;
   writer.header().time = wall_time(writer.header().revision) + std::chrono::seconds(5);
   writer.header().steady_time = time_of(writer.header().revision) + std::chrono::seconds(5);
   const std::string bytes = writer.close().value();

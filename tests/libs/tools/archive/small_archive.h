@@ -34,7 +34,8 @@ class SmallArchive {
 
   void put(const std::string& name, const std::string& value, std::int64_t lease = 0);
   void remove(const std::string& name);
-  void close_segment();
+  /// \param confirmed  the authentication settings are read after the segment's revisions
+  void close_segment(bool confirmed = true);
   /// Stores the current state as a base backup. The open segment becomes the base backup's first
   /// segment.
   void take_base_backup();

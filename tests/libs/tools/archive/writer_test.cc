@@ -353,6 +353,18 @@ TEST_CASE("the latest state needs --timeline if the cluster has outlived its arc
   CHECK(small.keys_at({.revision = 2}) == "a=1 ");
 }
 
+TEST_CASE("a rejected login puts only unconfirmed revisions in doubt") {
+  for (const bool confirmed : {false, true}) {
+    SmallArchive small;
+    small.put("a", "1");
+    small.close_segment(confirmed);
+    TestWriter writer(small, "first");
+    REQUIRE(writer.appender.raise_alert("permission denied", false, true));
+    CHECK(small.dry_run({.revision = 2}).has_value() == confirmed);
+    CHECK(small.dry_run({.revision = 2}, true) == 2);
+  }
+}
+
 TEST_CASE("a stray segment does not hide that the archive has vanished") {
   SmallArchive small;
   small.close_segment();

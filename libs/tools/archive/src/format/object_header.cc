@@ -62,6 +62,7 @@ constexpr auto kObjectHeaderLayout = [](auto& header, auto& visit) {
   visit(42, header.adjoins);
   visit(43, header.access_since);
   visit(44, header.cluster_replaced);
+  visit(45, header.access_revision);
 };
 
 constexpr auto kBaseBackupTimeLayout = [](auto& base_backup, auto& field) {

@@ -54,7 +54,7 @@ std::string encode_cluster_hash(const ClusterHash& hash);
 /// *Errors:* kCorruption.
 Result<ClusterHash> decode_cluster_hash(ByteView bytes);
 
-/// Returns the text whose digest begins ObjectHeader::access for a cluster of 3.6 or later.
+/// Returns the text whose digest begins ObjectHeader::access for a cluster of 3.5 or later.
 inline std::string auth_status_text(bool enabled, std::uint64_t auth_revision) {
   return (enabled ? "1 " : "0 ") + std::to_string(auth_revision);
 }

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "format/crypto.h"
+#include "read/next_access.h"
 #include "read/segment_cache.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
@@ -44,7 +45,8 @@ class AuthStatusReader final : public BaseBackupVisitor {
 /// notes each key's last change, the leases, the members and the last usable HashKV.
 class PlanBuilder final : public SegmentVisitor {
  public:
-  PlanBuilder(RestorePlan& plan, std::int64_t compact_at) : plan_(plan), compact_at_(compact_at) {}
+  PlanBuilder(RestorePlan& plan, std::int64_t compact_at)
+      : plan_(plan), compact_at_(compact_at), confirmed_(plan.span.base_backup.revision) {}
 
   Result<> run(const Point& point) {
     const ObjectHeader& base_backup = plan_.span.base_backup;
@@ -56,18 +58,22 @@ class PlanBuilder final : public SegmentVisitor {
           base_backup.revision <= hash.revision && hash.revision <= reached.revision;
       if (in_reach && hash.compact_revision >= base_backup.compact_revision) plan_.hash = hash;
     }
-    if (point.time ? segment_.time <= *point.time : point.revision == 0) compare_access();
+    if (point.time ? segment_.header.time <= *point.time : point.revision == 0) compare_access();
+    TRUSS_TRY(compare_next_access());
     plan_.outdated_auth = why_auth_is_outdated();
     return {};
   }
 
   void on_segment(const ObjectHeader& header) override {
     compare_access();
-    segment_ = {!base_has(header.access), header.revision_before, header.time};
+    segment_ = {header, !base_has(header), header.revision_before};
+    if (!segment_.access_differs) confirmed_ = std::max(confirmed_, header.access_revision);
   }
 
   Result<> on_event(const Event& event) override {
     compare_access();
+    if (holder_.id != segment_.header.id) holder_ = segment_.header;
+    segment_.revision = event.revision.main;
     if (event.revision.main <= compact_at_)
       plan_.last_change[map_key(event.kv.key)] = event.revision;
     if (event.kv.lease != 0) plan_.leases.note_named(event.kv.lease);
@@ -78,6 +84,9 @@ class PlanBuilder final : public SegmentVisitor {
 
   Result<> on_note(Tag tag, FieldReader& record) override {
     if (tag == Tag::kMembers) members_ = record.bytes();
+    // Releases before 0.10 read the members and the authentication settings together.
+    if (tag == Tag::kMembers && segment_.header.access_revision == 0 && !segment_.access_differs)
+      confirmed_ = std::max(confirmed_, segment_.revision);
     if (tag == Tag::kHash) {
       TRUSS_ASSIGN(hashes_.emplace_back(), decode_cluster_hash(record.bytes()));
     }
@@ -93,27 +102,40 @@ class PlanBuilder final : public SegmentVisitor {
 
  private:
   struct Segment {
+    ObjectHeader header{};
     bool access_differs = false;
-    std::int64_t revision_before = 0;
-    Time time{};
+    std::int64_t revision = 0;  ///< The last revision that has been read.
   };
 
-  /// A base backup's header was written before its snapshot, which may thus have later settings.
-  /// They do not count for a timeline's first base backup, which may have been rewound.
-  bool base_has(const std::string& access) {
+  /// Returns whether the base backup has the authentication settings that `later` records.
+  bool base_has(const ObjectHeader& later) {
     const ObjectHeader& base_backup = plan_.span.base_backup;
-    if (access == base_backup.access) return true;
-    if (base_backup.id.number == 1) return false;
+    if (later.access == base_backup.access) return true;
+    // Each timeline draws its own random bytes, so only the digests can be compared.
+    if (later.id.timeline != base_backup.id.timeline &&
+        base_backup.access.starts_with(later.access.substr(0, kShortDigestBytes)))
+      return true;
+    // A base backup's header was written before its snapshot, which may thus have later settings.
+    // They do not count for a timeline's first segment, whose base backup may have been rewound.
+    if (later.id == ObjectId{base_backup.id.timeline, 1}) return false;
     if (snapshot_access_.empty())
       snapshot_access_ = AuthStatusReader::digest(plan_.archive, base_backup.id);
-    return access.starts_with(snapshot_access_);
+    return later.access.starts_with(snapshot_access_);
   }
 
   /// Called if the state includes a revision of the open segment, or all of that segment. The
-  /// settings changed at an unknown point within the first segment that differs.
+  /// settings changed at an unknown point after the last read that agrees with the base backup.
   void compare_access() {
-    if (segment_.access_differs && !access_until_)
-      access_until_ = std::max(segment_.revision_before, plan_.span.base_backup.revision);
+    if (segment_.access_differs && !access_until_) access_until_ = confirmed_;
+  }
+
+  /// If the settings were last read before the state's revision arrived, the next read decides.
+  /// Without one, nothing shows a change.
+  Result<> compare_next_access() {
+    if (access_until_ || plan_.moment.revision <= confirmed_) return {};
+    TRUSS_ASSIGN(const auto next, next_access_read(plan_.archive, holder_, plan_.moment.revision));
+    if (next && !base_has(*next)) access_until_ = confirmed_;
+    return {};
   }
 
   std::string why_auth_is_outdated() const {
@@ -121,7 +143,8 @@ class PlanBuilder final : public SegmentVisitor {
     if (!access_until_ && plan_.moment.revision >= since) return "";
     return "the archive lacks the authentication settings of revision " +
            std::to_string(plan_.moment.revision) +
-           ", because users, roles, passwords or `auth enable` changed between that state and its "
+           ", because users, roles, passwords or `auth enable` may have changed between that state "
+           "and its "
            "base backup; the nearest state with known settings is --rev " +
            std::to_string(plan_.moment.revision < since ? since : std::max(*access_until_, since));
   }
@@ -131,7 +154,10 @@ class PlanBuilder final : public SegmentVisitor {
   std::string members_;
   std::vector<ClusterHash> hashes_;
   std::string snapshot_access_;
-  Segment segment_;  ///< The segment that is being read.
+  Segment segment_;      ///< The segment that is being read.
+  ObjectHeader holder_;  ///< The segment that holds the last revision that has been read.
+  /// The last revision after which the archiver still found the base backup's settings.
+  std::int64_t confirmed_;
   /// The last revision before the authentication settings changed, if they have.
   std::optional<std::int64_t> access_until_;
 };

@@ -60,6 +60,7 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
   }
   last_segment_ = std::move(next);
   has_stored_ = true;
+  destination_changed_ = false;
   set_writer(true);
   context_.monitor.count(&Monitor::Counters::segments);
   if (const auto tested = test_store(name, bytes); !tested)
@@ -108,7 +109,9 @@ Result<> Appender::withdraw(std::int64_t revision) {
   return {};
 }
 
-Result<> Appender::raise_alert(const std::string& reason, bool cluster_replaced) {
+Result<> Appender::raise_alert(const std::string& reason, bool cluster_replaced,
+                               bool access_changed) {
+  if (access_changed) doubt_access(last_segment_->header);
   last_segment_->header.cluster_replaced = cluster_replaced;
   // The marker releases the archive, in case another archiver can still reach the right cluster.
   TRUSS_TRY(append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason));
@@ -141,6 +144,7 @@ Result<> Appender::check_last_segment() {
     return Unexpected(found.error());
   const std::string what =
       found ? last_segment_->header.id.name() + " was replaced" : found.error().message;
+  destination_changed_ = true;
   context_.monitor.count(&Monitor::Counters::destination_changes);
   context_.warn("the destination has changed unexpectedly (" + what +
                 "); check that the right volume or bucket is in place");

@@ -35,6 +35,11 @@ class Appender {
   bool is_writer() const { return is_writer_; }
   /// Returns whether this process has ever stored a segment, which shows that its settings work.
   bool has_stored() const { return has_stored_; }
+  /// Returns whether the store has lost this archiver's last segment, and no archiver is known to
+  /// have continued the archive since.
+  bool destination_changed() const { return destination_changed_; }
+  /// Call this when another archiver is found to archive the same cluster.
+  void on_other_writer() { destination_changed_ = false; }
   /// Returns whether the store was found to ignore conditional writes.
   bool unfenced() const { return unfenced_; }
 
@@ -50,7 +55,9 @@ class Appender {
   /// Records that the revisions after `revision` in last_segment()'s timeline must not be restored.
   Result<> withdraw(std::int64_t revision);
   /// Records why the archive no longer follows the cluster. See ObjectHeader::cluster_replaced.
-  Result<> raise_alert(const std::string& reason, bool cluster_replaced);
+  /// \param access_changed  the cause suggests that the authentication settings have changed
+  Result<> raise_alert(const std::string& reason, bool cluster_replaced,
+                       bool access_changed = false);
   /// Gives up the writer role if the archive no longer ends with last_segment(). *Errors:* the
   /// store's.
   Result<> confirm_writer();
@@ -66,6 +73,7 @@ class Appender {
   std::optional<ResumePoint> last_segment_;
   bool is_writer_ = false;
   bool has_stored_ = false;
+  bool destination_changed_ = false;
   bool tested_ = false;
   bool unfenced_ = false;
 };

@@ -111,6 +111,13 @@ class Archiver {
       context_.warn(error.message + (options_.stop() ? "" : "; retrying"));
       context_.pause_before_retry();
     }
+    // A stop leaves no time to find out what has become of the archive.
+    if (appender_.destination_changed() || state_.base_backups.archive_has_vanished()) {
+      return fail(Code::kDataLoss,
+                  "the archive " + context_.store.address() +
+                      " has vanished or was replaced, so the last revisions were not stored; put "
+                      "the right volume or bucket in place and restart the archiver");
+    }
     if (appender_.is_writer())
       context_.log("stopped at revision " +
                    std::to_string(appender_.last_segment()->header.revision));
@@ -154,7 +161,7 @@ class Archiver {
     const bool all_responded = std::ranges::all_of(errors, is_permanent);
     for (Connection& other : not_continuing) {
       if (options_.stop()) break;
-      if (other.diverged) TRUSS_TRY(raise_alert(other.obstacle, true));
+      if (other.diverged) TRUSS_TRY(raise_alert(other.obstacle, true, false));
       if (other.diverged && !all_responded && !waited_for_other_endpoints()) {
         errors.push_back({Code::kUnavailable, other.address + ": " + other.obstacle});
         continue;
@@ -174,7 +181,9 @@ class Archiver {
     fatal_ = std::ranges::all_of(errors, is_permanent);
     const Error all{errors.back().code,
                     join_words(errors, "; ", [](const Error& error) { return error.message; })};
-    if (fatal_) TRUSS_TRY(raise_alert(all.message));
+    if (fatal_)
+      TRUSS_TRY(
+          raise_alert(all.message, false, std::ranges::any_of(errors, suggests_access_change)));
     return Unexpected(all);
   }
 
@@ -192,7 +201,8 @@ class Archiver {
     unusable_.insert(address);
     fatal_ =
         std::ranges::all_of(addresses_, [&](const auto& one) { return unusable_.contains(one); });
-    if (fatal_) TRUSS_TRY(raise_alert(ended.error().message));
+    if (fatal_)
+      TRUSS_TRY(raise_alert(ended.error().message, false, suggests_access_change(ended.error())));
     return ended;
   }
 
@@ -204,13 +214,13 @@ class Archiver {
   }
 
   /// Records in the archive that it no longer follows the cluster, for status, restore and drill.
-  Result<> raise_alert(const std::string& reason, bool cluster_replaced = false) {
+  Result<> raise_alert(const std::string& reason, bool cluster_replaced, bool access_changed) {
     if (!appender_.is_writer() || !end_.new_timeline_reason.empty() ||
         !appender_.last_segment()->header.alert.empty() ||
         appender_.last_segment()->header.writer_state == WriterState::kClosed)
       return {};
     context_.warn(reason);
-    return appender_.raise_alert(reason, cluster_replaced);
+    return appender_.raise_alert(reason, cluster_replaced, access_changed);
   }
 
   /// Calls take_role(), and records whether the endpoint is rejected.
@@ -260,6 +270,7 @@ class Archiver {
       TRUSS_TRY(succession_.admit(connection, *snapshot));
     }
     started_ |= !connection.diverged;
+    if (!connection.diverged) appender_.on_other_writer();
     TRUSS_ASSIGN(const auto outcome, standby_.wait(appender_.last_segment()->header,
                                                    *connection.source, connection.diverged));
     if (outcome == Standby::Outcome::kReread) return {};

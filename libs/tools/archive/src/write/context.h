@@ -9,6 +9,7 @@
 
 #include "format/crypto.h"
 #include "truss/archive/archiver.h"
+#include "truss/client/error_kind.h"
 
 namespace truss::archive {
 
@@ -77,6 +78,23 @@ inline Unexpected vanished_archive(const Store& store) {
                   " has vanished; put the right volume or bucket in place and restart the "
                   "archiver, which begins a new archive if the destination is still empty",
               kVanishedErrno);
+}
+
+/// Returns whether a member's error suggests that the authentication settings have changed. etcd
+/// reports a wrong password and a missing user name as invalid arguments.
+inline bool suggests_access_change(const Error& error) {
+  const client::ErrorKind kind = client::kind_of(error);
+  return error.code == Code::kUnauthenticated || error.code == Code::kPermissionDenied ||
+         error.code == Code::kInvalidArgument || kind == client::ErrorKind::kAuthNotEnabled ||
+         kind == client::ErrorKind::kNoUser || kind == client::ErrorKind::kStaleToken ||
+         kind == client::ErrorKind::kPermissionDenied;
+}
+
+/// If the segment ends with revisions after which the authentication settings were not read, gives
+/// it settings that match no base backup.
+inline void doubt_access(ObjectHeader& segment) {
+  if (segment.access_revision < segment.revision)
+    segment.access = random_bytes(2 * kShortDigestBytes);
 }
 
 /// Returns whether an error is caused by settings or permissions, so that retrying will not help.

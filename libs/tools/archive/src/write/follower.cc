@@ -10,17 +10,18 @@
 // - A *tick*, slightly more often than --every, probes, records the leases, verifies that the
 //   cluster still has the same history, and stores the segment.
 //
-// Watches do not report changes of authentication. A revision is therefore stored only after it is
-// *confirmed*, which means that the authentication settings were read after it had arrived. If the
-// connection fails, run() stores the confirmed revisions.
+// Watches do not report changes of authentication, so the settings are read soon after revisions
+// have arrived, which *confirms* them, and before each segment. If the connection fails, run() sets
+// `flushing_` and also stores the unconfirmed revisions. A restore judges those by the next read.
 namespace truss::archive {
 namespace {
 
 constexpr std::uint64_t kTicksPerMembersPoll = 12;
-/// A confirmation adds entries to the raft log. Between segments, the next one therefore waits for
-/// kShortestConfirmationRest, and for this multiple of the last one's duration.
-constexpr int kRestPerConfirmation = 10;
-constexpr Duration kShortestConfirmationRest = std::chrono::milliseconds(200);
+/// A check of the authentication settings can add entries to the raft log. The next one therefore
+/// waits for this multiple of its duration, within these limits.
+constexpr int kRestPerAccessCheck = 10;
+constexpr Duration kShortestAccessRest = std::chrono::milliseconds(200);
+constexpr Duration kLongestAccessRest = std::chrono::seconds(1);
 constexpr Duration kBatchTime = std::chrono::milliseconds(50);
 constexpr std::size_t kBatchChanges = 1024;
 constexpr std::size_t kBatchBytes = 1 << 20;
@@ -48,9 +49,10 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       feed_(*stream.feed),
       writer_(stream.writer),
       probe_interval_(std::min<Duration>(tick_interval(context.options), std::chrono::seconds(1))),
-      leases_(source, writer_),
+      leases_(context.host.clock, source, writer_),
       fetch_(context, state, source, feed_, writer_),
-      last_probe_(context.now()) {
+      last_request_(context.now()),
+      last_probe_(last_request_) {
   ObjectHeader& header = writer_.header();
   header.writer = context.options.name;
   header.site = context.site();
@@ -98,11 +100,17 @@ Result<> Follower::run() {
   TRUSS_TRY(poll_members());
   auto followed = follow();
   if (followed || store_failed_ || followed.error().code == Code::kDataLoss ||
-      !stream_.key_space_checked || followed.error().code == Code::kAlreadyExists || !confirmed_)
+      !stream_.key_space_checked || followed.error().code == Code::kAlreadyExists)
     return followed;
-  // If the cluster has just died, these revisions matter most.
-  writer_ = *std::move(confirmed_);
-  TRUSS_TRY(store_segment());
+  // If the cluster has just died, these revisions matter most. They cannot be read back, so only
+  // those that arrived before the failure are stored.
+  const bool drains = !std::exchange(flushing_, true) && followed.error().code != Code::kOutOfRange;
+  access_in_doubt_ = suggests_access_change(followed.error());
+  if (drains) (void)take_changes(context_.now() + kTimeoutAtStop, last_request_ + kPromptResponse);
+  const ObjectHeader &open = writer_.header(), &last = writer_.last();
+  if (!store_failed_ &&
+      (open.revision > last.revision || (last.id.number > 0 && open.access != last.access)))
+    TRUSS_TRY(store_segment());
   return followed;
 }
 
@@ -125,9 +133,7 @@ Result<> Follower::follow() {
       feed_.wait(timeout);
     }
     TRUSS_TRY(take_changes(context_.now() + probe_interval_ / 4));
-    const ObjectHeader& confirmed = confirmed_ ? confirmed_->header() : writer_.last();
-    if (writer_.header().revision > confirmed.revision && context_.now() >= next_confirmation_)
-      TRUSS_TRY(confirm_access());
+    TRUSS_TRY(check_access());
   }
   fetch_.before_stop(kTimeoutAtStop);
   return tick(true);
@@ -150,7 +156,7 @@ Result<> Follower::tick(bool last) {
 
 /// Sets a barrier, and waits up to `timeout` for the watch to reach it.
 Result<> Follower::probe(bool with_raft_state, Duration timeout) {
-  const MonoTime asked = context_.now();
+  const MonoTime asked = last_request_ = context_.now();
   TRUSS_ASSIGN(const Position now, with_raft_state ? source_.position() : source_.revision());
   TRUSS_TRY(check_observed());
   last_probe_ = asked;
@@ -193,25 +199,32 @@ void Follower::pass_barriers() {
   }
 }
 
-/// Adds the revisions that have arrived to the segment, in batches, until `until`.
-Result<> Follower::take_changes(MonoTime until) {
+/// Adds the revisions that arrived up to `cutoff` to the segment, in batches, until `until`.
+Result<> Follower::take_changes(MonoTime until, MonoTime cutoff) {
   for (bool more = true; more; more = more && context_.now() < until) {
     std::vector<Change> batch;
     Result<std::optional<Change>> next;
     for (std::size_t bytes = 0; batch.size() < kBatchChanges && bytes < kBatchBytes;) {
       next = feed_.next();
-      more = next && *next;
+      more = next && *next && (*next)->arrived <= cutoff;
       if (!more) break;
       bytes += (*next)->records.size();
       batch.push_back(std::move(**next));
     }
-    TRUSS_TRY(leases_.prefetch(batch));
+    if (!flushing_) leases_.prefetch(batch);
     // The clock is checked after the batch has arrived, so that no revision after a clock jump gets
     // a time from before the jump.
-    TRUSS_TRY(check_clock());
-    for (const Change& change : batch) TRUSS_TRY(add_change(change));
+    auto added = flushing_ ? Result<>() : check_clock();
+    for (auto change = batch.begin(); added && change != batch.end(); ++change)
+      added = add_change(*change);
+    if (!added) {
+      flushing_ = true;  // The rest of the batch is dropped, so the watch cannot be continued.
+      return added;
+    }
     if (!next) return Unexpected(next.error());
-    if (writer_.full() || stream_.continuity.overdue()) TRUSS_TRY(verify_and_store());
+    if (flushing_ && writer_.full()) TRUSS_TRY(store_segment());
+    if (!flushing_ && (writer_.full() || stream_.continuity.overdue()))
+      TRUSS_TRY(verify_and_store());
   }
   return {};
 }
@@ -272,6 +285,7 @@ void Follower::begin_epoch() {
 }
 
 Result<> Follower::poll_leases(Duration budget) {
+  last_request_ = context_.now();
   TRUSS_ASSIGN(const auto ids, source_.lease_ids());
   TRUSS_TRY(feed_.check_unbroken());
   leases_.on_listed(ids, writer_.header().time, context_.now() + budget);
@@ -279,24 +293,39 @@ Result<> Follower::poll_leases(Duration budget) {
 }
 
 Result<> Follower::poll_members() {
+  last_request_ = context_.now();
   TRUSS_ASSIGN(const std::string members, source_.members());
   TRUSS_TRY(feed_.check_unbroken());
   writer_.note(Tag::kMembers, members);
   return {};
 }
 
+/// Looks for a change of authentication between segments, if revisions have arrived.
+Result<> Follower::check_access() {
+  const ObjectHeader& header = writer_.header();
+  const MonoTime asked = context_.now();
+  if (header.revision <= std::max(header.access_revision, checked_revision_) ||
+      asked < next_access_check_)
+    return {};
+  last_request_ = asked;
+  checked_revision_ = header.revision;
+  TRUSS_ASSIGN(const bool due, source_.access_is_due());
+  if (due) TRUSS_TRY(confirm_access());
+  const MonoTime now = context_.now();
+  next_access_check_ = now + std::clamp(kRestPerAccessCheck * (now - asked), kShortestAccessRest,
+                                        kLongestAccessRest);
+  return {};
+}
+
 /// Reads the authentication settings, which confirms the revisions that have been added so far.
 Result<> Follower::confirm_access() {
-  const MonoTime asked = context_.now();
-  TRUSS_ASSIGN(const Source::Access access, source_.access());
+  const auto on_response = [this] { last_request_ = context_.now(); };
+  on_response();
+  TRUSS_ASSIGN(const Source::Access access, source_.access(on_response));
+  on_response();
   TRUSS_TRY(feed_.check_unbroken());
-  const MonoTime now = context_.now();
-  next_confirmation_ =
-      now + std::max(kShortestConfirmationRest, kRestPerConfirmation * (now - asked));
   record_access(access);
-  const ObjectHeader &open = writer_.header(), &last = writer_.last();
-  if (open.revision > last.revision || (last.id.number > 0 && open.access != last.access))
-    confirmed_ = writer_;
+  writer_.header().access_revision = writer_.header().revision;
   return {};
 }
 
@@ -332,7 +361,7 @@ Result<> Follower::store_segment() {
   header.steady_time = context_.steady_now();
   header.unfenced = state_.appender.unfenced();
   store_failed_ = true;
-  confirmed_.reset();
+  if (access_in_doubt_) doubt_access(header);
   TRUSS_ASSIGN(const std::string bytes, writer_.close());
   TRUSS_TRY(state_.appender.append({writer_.last(), writer_.header().previous,
                                     writer_.revision_digests(), writer_.state_checkpoint()},

@@ -36,7 +36,7 @@ class Follower {
   };
   /// Prepares a new timeline.
   void begin_with(FirstBase base);
-  /// Runs until the archiver is stopped or an error occurs. Stores the confirmed revisions before
+  /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before
   /// it returns, unless they may belong to another history. *Errors:* those of Feed, Source and
   /// Appender.
   Result<> run();
@@ -56,12 +56,13 @@ class Follower {
   Result<> probe(bool with_raft_state, Duration timeout);
   Result<> check_observed();
   void pass_barriers();
-  Result<> take_changes(MonoTime until);
+  Result<> take_changes(MonoTime until, MonoTime cutoff = MonoTime::max());
   Result<> add_change(const Change& change);
   Result<> check_clock();
   void begin_epoch();
   Result<> poll_leases(Duration budget);
   Result<> poll_members();
+  Result<> check_access();
   Result<> confirm_access();
   void record_access(const Source::Access& access);
   Result<> verify_and_store();
@@ -79,15 +80,18 @@ class Follower {
   std::deque<Barrier> barriers_;  ///< The barriers that the watch has not reached yet.
   /// `asked` of the last barrier that the watch has reached.
   std::optional<MonoTime> complete_at_;
-  MonoTime last_probe_;  ///< When the last successful probe was sent.
+  MonoTime last_request_;  ///< When the last request to the member was sent.
+  MonoTime last_probe_;    ///< When the last successful probe was sent.
   MonoTime last_stored_;
   Time last_stamp_;
   std::uint64_t ticks_ = 0;
   /// The last segment could not be stored, so run() must not try again.
   bool store_failed_ = false;
-  /// The open segment as it was at the last confirm_access(), if it was worth storing then.
-  std::optional<SegmentWriter> confirmed_;
-  MonoTime next_confirmation_;
+  /// The connection has failed, so no more requests are sent.
+  bool flushing_ = false;
+  bool access_in_doubt_ = false;       ///< That failure suggests a change of authentication.
+  std::int64_t checked_revision_ = 0;  ///< The last revision at the last check_access().
+  MonoTime next_access_check_;
 };
 
 }  // namespace truss::archive

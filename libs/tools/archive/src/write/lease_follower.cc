@@ -9,7 +9,7 @@
 // them periodically. `recorded_` has the archived leases, and `with_ttl_` those with a known TTL.
 namespace truss::archive {
 
-Result<> LeaseFollower::prefetch(const std::vector<Change>& changes) {
+void LeaseFollower::prefetch(const std::vector<Change>& changes) {
   absl::btree_set<std::int64_t> ids;
   for (const Change& change : changes) {
     for (const std::int64_t id : change.leases) {
@@ -17,7 +17,9 @@ Result<> LeaseFollower::prefetch(const std::vector<Change>& changes) {
     }
   }
   prefetched_.clear();
-  return source_.lease_ttls({ids.begin(), ids.end()}, MonoTime::max(), prefetched_);
+  // An error is not returned, because the keys are worth storing even if the cluster has just died.
+  if (!failing_)
+    failing_ = !source_.lease_ttls({ids.begin(), ids.end()}, MonoTime::max(), prefetched_);
 }
 
 void LeaseFollower::on_referenced(std::int64_t id) {
@@ -42,8 +44,7 @@ void LeaseFollower::on_listed(const std::vector<std::int64_t>& ids, Time time, M
   std::ranges::copy_if(ids, std::back_inserter(unknown),
                        [&](std::int64_t id) { return !with_ttl_.contains(id); });
   LeaseTtls ttls;
-  // These leases have no archived key, so a TTL that is missing can wait for the next listing.
-  (void)source_.lease_ttls(unknown, deadline, ttls);
+  failing_ = clock_.now() < deadline && !source_.lease_ttls(unknown, deadline, ttls);
   for (const std::int64_t id : unknown) {
     const auto found = ttls.find(id);
     record(id, found == ttls.end() ? 0 : found->second);

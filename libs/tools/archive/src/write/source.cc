@@ -22,6 +22,9 @@ constexpr ByteView kProbeKey("\0", 1);
 constexpr std::size_t kLeaseRequestsInFlight = 128;
 /// A member logs each rejected login, so one is sent at most this often.
 constexpr Duration kLoginProbeInterval = std::chrono::minutes(1);
+constexpr Duration kVersionCheckInterval = std::chrono::seconds(10);
+/// Between segments, listing the users and roles adds at most one raft entry in this time.
+constexpr Duration kRestPerRaftEntry = std::chrono::milliseconds(200);
 
 template <class Response>
 Result<Response> parse_response(ByteView bytes) {
@@ -53,11 +56,13 @@ Result<> describe_grants(client::Client& member, std::string_view path, const Re
 }
 
 /// Returns whether the user root exists.
-Result<bool> describe_users(client::Client& member, std::string& out) {
+Result<bool> describe_users(client::Client& member, const std::function<void()>& on_response,
+                            std::string& out) {
   constexpr std::string_view kListPath = "/etcdserverpb.Auth/UserList";
   out += kListPath;
   TRUSS_ASSIGN(const auto list, call_for<pb::AuthUserListResponse>(member, kListPath));
   for (const std::string& name : std::set(list.users().begin(), list.users().end())) {
+    on_response();
     pb::AuthUserGetRequest request;
     request.set_name(name);
     TRUSS_TRY(describe_grants<pb::AuthUserGetResponse>(member, "/etcdserverpb.Auth/UserGet",
@@ -66,11 +71,13 @@ Result<bool> describe_users(client::Client& member, std::string& out) {
   return std::ranges::count(list.users(), "root") > 0;
 }
 
-Result<> describe_roles(client::Client& member, std::string& out) {
+Result<> describe_roles(client::Client& member, const std::function<void()>& on_response,
+                        std::string& out) {
   constexpr std::string_view kListPath = "/etcdserverpb.Auth/RoleList";
   out += kListPath;
   TRUSS_ASSIGN(const auto list, call_for<pb::AuthRoleListResponse>(member, kListPath));
   for (const std::string& name : std::set(list.roles().begin(), list.roles().end())) {
+    on_response();
     pb::AuthRoleGetRequest request;
     request.set_role(name);
     TRUSS_TRY(describe_grants<pb::AuthRoleGetResponse>(member, "/etcdserverpb.Auth/RoleGet",
@@ -224,11 +231,39 @@ Result<> Source::check_serves_polls() {
   return {};
 }
 
+/// AuthStatus goes through the raft log, and crashes an etcd 3.4 member that applies it. A member
+/// of 3.6 or later cannot share a cluster with one, but a member of 3.5 does during an upgrade.
+Result<bool> Source::auth_status_is_safe() {
+  if (release_ >= Release{3, 6, 0} || release_ < Release{3, 5, 0})
+    return release_ >= Release{3, 6, 0};
+  if (clock_.now() < next_version_check_) return all_have_auth_status_;
+  // The default action, VALIDATE, changes nothing. With the target 3.4, it succeeds only if the
+  // cluster version is 3.5 and no downgrade has begun.
+  constexpr auto kValidateLayout = [](auto& target, auto& field) { field(2, target); };
+  const auto valid = member_->call("/etcdserverpb.Maintenance/Downgrade",
+                                   encode_proto(std::string("3.4.0"), kValidateLayout));
+  if (!valid) {
+    const Code code = valid.error().code;
+    const bool refused = code == Code::kInvalidArgument || code == Code::kFailedPrecondition ||
+                         code == Code::kUnimplemented;
+    if (!refused || client::kind_of(valid.error()) != ErrorKind::kOther)
+      return Unexpected(valid.error());
+  }
+  next_version_check_ = clock_.now() + kVersionCheckInterval;
+  all_have_auth_status_ = valid.has_value();
+  return all_have_auth_status_;
+}
+
+Result<bool> Source::access_is_due() {
+  if (clock_.now() >= next_listing_) return true;
+  TRUSS_ASSIGN(const bool enabled, auth_is_enabled());
+  return enabled != was_enabled_;
+}
+
 /// Returns two texts that change with the users and roles. The second reveals no names.
-Result<Source::Access> Source::access() {
-  // AuthStatus goes through the raft log, and crashes an etcd 3.4 member that applies it. Only a
-  // member of 3.6 or later proves that the cluster has no such member.
-  if (release_ >= Release{3, 6, 0}) {
+Result<Source::Access> Source::access(const std::function<void()>& on_response) {
+  TRUSS_ASSIGN(const bool has_auth_status, auth_status_is_safe());
+  if (has_auth_status) {
     auto called = call_for<pb::AuthStatusResponse>(*member_, "/etcdserverpb.Auth/AuthStatus");
     if (!called && called.error().code == Code::kUnimplemented) {
       return fail(Code::kUnimplemented,
@@ -241,16 +276,23 @@ Result<Source::Access> Source::access() {
     return Access{counters, counters};
   }
   std::string grants;
-  TRUSS_ASSIGN(const bool has_root, describe_users(*member_, grants));
-  TRUSS_TRY(describe_roles(*member_, grants));
-  TRUSS_ASSIGN(const bool enabled, auth_is_enabled(has_root));
+  int raft_entries = 2;  // The two lists, and one for each of their names.
+  const auto count = [&] {
+    ++raft_entries;
+    on_response();
+  };
+  TRUSS_ASSIGN(const bool has_root, describe_users(*member_, count, grants));
+  TRUSS_TRY(describe_roles(*member_, count, grants));
+  // Authentication cannot be enabled without the user root.
+  TRUSS_ASSIGN(const bool enabled, has_root ? auth_is_enabled() : Result<bool>(false));
+  was_enabled_ = enabled;
+  next_listing_ = clock_.now() + raft_entries * kRestPerRaftEntry;
   const std::string out = (enabled ? "on" : "off") + grants;
   return Access{out, (enabled ? "on, " : "off, ") + std::to_string(out.size())};
 }
 
-/// Finds out without AuthStatus whether authentication is enabled, which requires the user root.
-Result<bool> Source::auth_is_enabled(bool has_root) {
-  if (!has_root) return false;
+/// Finds out without a raft entry whether authentication is enabled.
+Result<bool> Source::auth_is_enabled() {
   pb::RangeRequest probe;
   probe.set_key(std::string(kProbeKey));
   const auto anonymous = member_->call("/etcdserverpb.KV/Range", probe.SerializeAsString(),

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -73,20 +74,30 @@ class Source {
     std::string content;   ///< Changes when users, roles or the authentication switch change.
     std::string metadata;  ///< Usually changes too, but reveals no names.
   };
-  Result<Access> access();
+  /// Reads the authentication settings. That can take many requests, between which it calls
+  /// `on_response`.
+  Result<Access> access(const std::function<void()>& on_response = [] {});
+  /// Returns whether access() is worth its raft entries now, although no segment needs it. That is
+  /// so if it has rested for long enough, or if authentication was switched on or off.
+  Result<bool> access_is_due();
   /// Checks that the endpoint serves members() and lease_ids().
   Result<> check_serves_polls();
 
  private:
   using Release = std::array<int, 3>;
   Result<> open_sentinel();
-  Result<bool> auth_is_enabled(bool has_root);
+  Result<bool> auth_status_is_safe();
+  Result<bool> auth_is_enabled();
 
   const Clock& clock_;
   const std::unique_ptr<client::Client> member_;
   const Duration timeout_;
   Release release_{};
   std::optional<Sentinel> sentinel_;
+  bool all_have_auth_status_ = false;
+  MonoTime next_version_check_;
+  bool was_enabled_ = false;  ///< The result of the last access() without AuthStatus.
+  MonoTime next_listing_;     ///< Until then, listing the users and roles again is not due.
   MonoTime enabled_until_;  ///< Until then, a rejected login shows that authentication is enabled.
 };
 

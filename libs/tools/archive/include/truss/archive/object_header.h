@@ -56,8 +56,8 @@ struct ObjectHeader {
   Time time{};
   std::string key_id{};      ///< Empty if the object is not encrypted.
   std::string sealed_key{};  ///< The key of the object's blocks, encrypted to the public key.
-  /// Changes with the authentication settings. The archiver reads them after it has received a
-  /// segment's revisions, and before it takes a base backup.
+  /// Changes with the authentication settings. The archiver reads them before it takes a base
+  /// backup. For a segment, see `access_revision`.
   std::string access{};
   std::uint64_t changed_bytes = 0;  ///< The size of all revisions since the timeline began.
   /// The archive's own clock, which retention uses. It starts at the wall time and then advances
@@ -105,6 +105,9 @@ struct ObjectHeader {
   std::int64_t withdrawn_after = 0;
   std::uint64_t keep_ms = 0;  ///< The writer's --keep, or 0 if a release before 0.5 wrote this.
   std::uint64_t keep_base_backups = 0;  ///< The writer's --keep-bases.
+  /// `access` was read after this revision had arrived. It is below `revision` if the connection
+  /// failed before the next read, and 0 if a release before 0.10 wrote the segment.
+  std::int64_t access_revision = 0;
 
   // Base backups only.
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
