@@ -11,7 +11,9 @@
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/newer_entries.h"
 #include "truss/waltool/output_path.h"
+#include "truss/waltool/salvage_mark.h"
 
 namespace truss::boltctl {
 namespace {
@@ -105,6 +107,13 @@ Result<std::unique_ptr<File>> lock_source(Session& session, tool::Console& conso
   return file;
 }
 
+/// A copy of an incomplete salvage is incomplete too.
+Result<> keep_salvage_mark(File& source, File& result) {
+  // A salvage must still work if the start of its input is unreadable.
+  const auto mark = waltool::read_salvage_mark(source).value_or(std::nullopt);
+  return mark ? waltool::write_salvage_mark(result, mark) : Result<>();
+}
+
 /// Runs `write` up to `tries` times, until the source does not change during a run. The result or
 /// error of a run during which the source changed is discarded.
 Result<> write_from_unchanged_source(File& source, const std::string& path, int tries,
@@ -113,6 +122,7 @@ Result<> write_from_unchanged_source(File& source, const std::string& path, int 
   for (; tries > 0; --tries) {
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(source));
     Result<> done = write(path, result);
+    if (done) done = keep_salvage_mark(source, result.file());
     if (!done)
       done = Unexpected(waltool::without_temporary(done.error(), result.path(), path, target));
     if (!watch.moved_on()) return done;
@@ -184,9 +194,10 @@ Result<> check_copy_is_current(Session& session, tool::Console& console, const s
     if (!newer.empty()) console.err << "boltctl: " << image.path() << ": " << newer << "\n";
     return {};
   }
-  if (newer.empty() && !image.live()) return {};
-  const std::string why =
+  std::string why =
       image.live() ? "the member is running, so its database may lack the latest writes" : newer;
+  if (why.empty()) why = waltool::doubt_about_wal(session.files, source);
+  if (why.empty()) return {};
   return fail(Code::kFailedPrecondition,
               source + ": " + why + "; to copy the database alone, name " + image.path());
 }

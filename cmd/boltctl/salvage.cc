@@ -4,6 +4,7 @@
 // 2. For an etcd database, salvage_history() replays the WAL into that file ("refill") and finds
 //    the revisions that are still missing. Salvaged::missing is set for every etcd database.
 // 3. Unless the input is replaced in place, seal() turns an etcd database into a snapshot.
+// 4. A result that may lack records gets a mark, which `walctl repair --backup` reads.
 // The other functions format the report: write_*() as JSON, and the rest as text.
 
 #include <algorithm>
@@ -27,6 +28,7 @@
 #include "truss/wal/segment.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/newer_entries.h"
+#include "truss/waltool/salvage_mark.h"
 #include "truss/waltool/situation.h"
 
 namespace truss::boltctl {
@@ -251,7 +253,12 @@ std::string entries_left_out(Session& session, const SalvageArguments& arguments
   if (!result) return {};
   const std::string warning =
       waltool::warning_of_newer_entries(session.files, db, result->meta.consistent_index);
-  if (warning.empty()) return {};
+  if (warning.empty()) {
+    if (!waltool::lacks_wal(session.files, arguments.file)) return {};
+    return "the directory has no WAL, so acknowledged writes may be missing; pass --wal-dir, or to "
+           "use the database alone, name " +
+           db;
+  }
   return warning + (salvaged.has_log ? "; `walctl log` lists them" : "; pass --wal-dir");
 }
 
@@ -283,7 +290,10 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
           {db_path(session.files, path), arguments.wal_dir, made, arguments.out.in_place},
           salvaged);
     }));
-    return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
+    if (!arguments.out.in_place && salvaged.missing) TRUSS_TRY(seal(result.file()));
+    if (!salvaged.may_lack_records()) return {};
+    return waltool::write_salvage_mark(
+        result.file(), waltool::SalvageMark{waltool::count_revisions(salvaged.missing->revisions)});
   };
   std::string left_out;
   if (arguments.out.dry_run) {

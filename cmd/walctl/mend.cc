@@ -93,6 +93,7 @@ struct Repairer {
     const waltool::RepairPlan& plan = judgement.repair;
     if (plan.kind == waltool::RepairKind::kNone) return {};
     TRUSS_TRY(session.check_stopped(where));
+    if (options.dry_run) TRUSS_TRY(waltool::check_writable({where.wal}, evidence));
     // The member's own repair refuses to delete v2 keys, and a trim keeps them.
     const bool rebuilds = plan.kind == waltool::RepairKind::kRebuild || plan.then_repairs_wal;
     if (rebuilds && options.v2_phase.empty())
@@ -161,10 +162,10 @@ struct Repairer {
     TRUSS_ASSIGN(const auto plan,
                  waltool::plan_backup_repair(session.files, env.process, where, damaged,
                                              waltool::judge(damaged), options.backup));
-    TRUSS_ASSIGN(const std::string loss,
-                 waltool::check_missing_revisions(plan, options.discard_lost));
+    TRUSS_ASSIGN(const Steps losses, waltool::check_backup_losses(plan, options.discard_lost));
     TRUSS_TRY(check(where, plan.evidence, plan.judgement));
-    if (!loss.empty()) warn(console, {loss});
+    if (options.dry_run) TRUSS_TRY(waltool::check_writable({where.wal, where.snap}, damaged));
+    warn(console, losses);
     warn(console, plan.warnings);
     if (!damaged.faults.empty()) warn(console, plan.judgement.cannot_exclude);
     Steps steps = {waltool::backup_step(plan)};
@@ -179,13 +180,14 @@ struct Repairer {
     const auto kept = waltool::install_backup(session.files, env.names, plan);
     if (!kept) return Unexpected(session.with_holder(kept.error(), where));
     if (!kept->empty()) steps.push_back("kept: " + *kept);
-    TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
+    TRUSS_ASSIGN(auto evidence, session.forecast(options.dir, console));
+    if (plan.discards_end) evidence.member.reset();
     const auto judgement = waltool::judge(evidence);
     if (judgement.repair.kind != waltool::RepairKind::kNone) {
       TRUSS_ASSIGN(rest, carry_out(evidence, judgement, false));
     }
     steps.insert(steps.end(), rest.begin(), rest.end());
-    return report(plan.judgement.verdict, std::move(steps), !loss.empty());
+    return report(plan.judgement.verdict, std::move(steps), !losses.empty());
   }
 
   Session& session;
@@ -264,7 +266,7 @@ void add_repair(tool::Command& root, Session& session) {
               &options->backup, tool::Hint::kFile)
       .flag("--discard-lost",
             "on a member without peers, give up the first lost WAL entry and all later ones, or "
-            "with --backup, the revisions that the backup lacks; this "
+            "with --backup, the records that an incomplete salvage lacks; this "
             "loses acknowledged writes",
             &options->discard_lost);
   add_v2_option(command, &options->v2_phase);

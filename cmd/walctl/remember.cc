@@ -13,7 +13,9 @@
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/values.h"
 #include "truss/waltool/losses.h"
+#include "truss/waltool/member_start.h"
 #include "truss/waltool/revision_options.h"
+#include "truss/waltool/torn_write.h"
 
 namespace truss::walctl {
 namespace {
@@ -29,6 +31,7 @@ struct RememberOptions {
   std::string v2_phase;
   cluster::RevisionFlags revisions;
   bool dry_run = false;
+  bool discard_lost = false;
 };
 
 Result<> check_url(const std::string& url) {
@@ -131,6 +134,8 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
   TRUSS_ASSIGN(auto evidence, session.examine_for_edit(options.dir, console));
   evidence.lost_commit.clear();  // A new cluster is how an operator keeps the lost writes.
   TRUSS_ASSIGN(const auto plan, waltool::plan_remember(evidence, waltool::judge(evidence), bump));
+  TRUSS_ASSIGN(const std::string loss,
+               waltool::check_corrupt_end(evidence, plan.last, options.discard_lost));
   if (options.v2_phase.empty())
     TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.last));
   TRUSS_ASSIGN(const std::string content, waltool::content_id(session.files, where, evidence));
@@ -138,7 +143,10 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
       const NewCluster cluster,
       cluster_of(options, cluster::recovery_token(options.token, {content, std::to_string(bump)})));
   const auto& env = session.environment;
+  if (!loss.empty()) warn(console, {loss});
   if (options.dry_run) {
+    TRUSS_TRY(waltool::check_writable(
+        {where.wal, parent_path(where.wal), where.member, where.snap, where.db}, evidence));
     TRUSS_TRY(waltool::check_remember(session.files, env.names, where, evidence, cluster));
     print(session, console, cluster, plan, false,
           waltool::remember_steps(where, evidence, plan, cluster));
@@ -198,6 +206,9 @@ void add_remember(tool::Command& root, Session& session) {
   waltool::add_revision_options(command, options->revisions);
   add_v2_option(command, &options->v2_phase);
   command
+      .flag("--discard-lost",
+            "give up the entries in a corrupt end of the WAL; this may lose acknowledged writes",
+            &options->discard_lost)
       .option("--undo", "FILE",
               "revert the membership change made by an earlier `walctl reset-members`; FILE is the "
               "member/remember.undo file in the data directory",
@@ -209,7 +220,7 @@ void add_remember(tool::Command& root, Session& session) {
       .comma_list("--initial-cluster")
       .ignores_with(
           "--initial-cluster,--name,--initial-cluster-token,--bump-revision,--mark-compacted,"
-          "--keep-revisions,--v2-deprecation",
+          "--keep-revisions,--v2-deprecation,--discard-lost",
           "--undo")
       .example("Recover as a single-member cluster:",
                "walctl reset-members --initial-cluster s1=http://10.0.0.1:2380 /var/lib/etcd/s1")

@@ -52,6 +52,7 @@ truss_library(waltool
     src/judgement_text.cc
     src/replica_dir.cc
     src/torn_write.cc
+    src/salvage_mark.cc
   PUBLIC display common raft cluster schema snap tool wal apply datadir recovery
   PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::node_hash_map spdlog::spdlog)
 target_link_libraries(truss_waltool PRIVATE $<TARGET_NAME_IF_EXISTS:fmt::fmt>)

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "unfinished_write.h"
+#include "truss/wal/unfinished_write.h"
 
 /// Derives a Salvage, which is what a corrupt WAL provably contained, from a scan. "The record" is
 /// always the sync record, a file that says how far the WAL had been synced. A "run" is a series of

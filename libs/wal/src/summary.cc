@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "truss/raft/codec.h"
-#include "unfinished_write.h"
+#include "truss/wal/unfinished_write.h"
 
 namespace truss::wal {
 namespace {

@@ -201,6 +201,18 @@ AffectedKeys Salvaged::affected_keys() const {
   return {refilled.affected_keys, why_keys_are_unknown(*this)};
 }
 
+bool Salvaged::may_lack_records() const {
+  if (!missing || refilled.rebuilt) return false;
+  const bool lost_pages =
+      report.open_gaps > 0 || report.homeless || report.doubtful_pages || report.orphan_pairs > 0;
+  // The WAL restores only the bucket `key`, whose remaining losses are among the missing revisions.
+  const bool lost_elements =
+      report.lost_elements > 0 && (!has_log || losses_of(report, {}).beyond_keys);
+  return lost_pages || lost_elements || !missing->revisions.empty() || has_older_loss ||
+         hash == SnapshotHash::kWrong || is_replay_in_doubt() || !refilled.affected_keys.empty() ||
+         refilled.keys_in_doubt > 0;
+}
+
 Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& salvaged) {
   TRUSS_TRY(check_snapshot_hash(fs, files.source, salvaged));
   if (!missing_of(fs, files.result)) {

@@ -16,6 +16,7 @@
 #include "truss/waltool/output_path.h"
 #include "truss/waltool/refill.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/torn_write.h"
 #include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
@@ -112,6 +113,30 @@ Result<> check_kind_of_backup(FileSystem& fs, const std::string& backup) {
                   (file->directory ? "a directory" : "empty or a pipe"));
 }
 
+Result<std::string> check_missing_records(const BackupPlan& plan, bool accepted) {
+  const std::string finding =
+      plan.backup +
+      (plan.missing.empty()
+           ? ": this file comes from a salvage that has lost or may have lost records; the "
+             "affected keys stay missing or outdated"
+           : ": revisions missing above the member's last known compaction: " +
+                 revision_ranges_text(plan.missing) +
+                 "; the keys that they changed stay missing or outdated");
+  if (known_members(plan.evidence, plan.judgement.former_members).other_voters() > 0) {
+    return fail(Code::kFailedPrecondition,
+                finding +
+                    ", so this member would differ from its peers. Use a complete backup, or "
+                    "replace the member");
+  }
+  if (!accepted)
+    return fail(Code::kFailedPrecondition,
+                finding + ". Use a complete backup, or accept that loss with --discard-lost");
+  const std::uint64_t count =
+      std::max(count_revisions(plan.missing), plan.mark ? plan.mark->revisions : 0);
+  return finding + " (revisions that --discard-lost gives up: " +
+         (count > 0 ? std::to_string(count) : "unknown") + ")";
+}
+
 }  // namespace
 
 std::optional<Index> oldest_usable_backup(const Evidence& e, const Judgement& judgement) {
@@ -159,11 +184,18 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
     return fail(Code::kCorruption, backup + ": the backup is unusable: " + with.database.error);
   with.member = forecast_member(files, process, plan.dir, with);
   plan.judgement = judge(with);
+  plan.discards_end = is_alone_with_corrupt_end(with, plan.judgement);
+  if (plan.discards_end) {
+    with.member.reset();  // Without the member's refusal, judge() plans to cut that end off.
+    plan.judgement = judge(with);
+  }
   if (const std::string why = objection_to_backup(with, plan.judgement, *oldest); !why.empty())
     return reject_backup(backup, why);
   TRUSS_ASSIGN(const std::string missing, find_missing_effect(files, plan.dir, with, *oldest));
   if (!missing.empty()) return reject_backup(backup, "it comes from another history: " + missing);
   TRUSS_ASSIGN(plan.missing, find_hidden_gaps(files, plan.dir, evidence.db));
+  TRUSS_ASSIGN(const auto file, fs.open(backup, {}));
+  TRUSS_ASSIGN(plan.mark, read_salvage_mark(*file));
   if (!image.hashed && with.examination.lacks_checksums) {
     plan.warnings.push_back(backup +
                             ": this file has neither a hash nor checksums, so a corrupt value "
@@ -179,23 +211,18 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
   return plan;
 }
 
-Result<std::string> check_missing_revisions(const BackupPlan& plan, bool accepted) {
-  if (plan.missing.empty()) return std::string();
-  std::int64_t count = 0;
-  for (const auto& [first, last] : plan.missing) count += last - first + 1;
-  const std::string finding =
-      plan.backup + ": revisions missing above the member's last known compaction: " +
-      revision_ranges_text(plan.missing) + "; the keys that they changed stay missing or outdated";
-  if (known_members(plan.evidence, plan.judgement.former_members).other_voters() > 0) {
-    return fail(Code::kFailedPrecondition,
-                finding +
-                    ", so this member would differ from its peers. Use a complete backup, or "
-                    "replace the member");
+Result<std::vector<std::string>> check_backup_losses(const BackupPlan& plan, bool accepted) {
+  std::vector<std::string> lines;
+  if (plan.mark || !plan.missing.empty()) {
+    TRUSS_ASSIGN(std::string line, check_missing_records(plan, accepted));
+    lines.push_back(std::move(line));
   }
-  if (!accepted)
-    return fail(Code::kFailedPrecondition,
-                finding + ". Use a complete backup, or accept that loss with --discard-lost");
-  return finding + " (revisions that --discard-lost gives up: " + std::to_string(count) + ")";
+  if (plan.discards_end) {
+    TRUSS_ASSIGN(std::string line,
+                 check_corrupt_end(plan.evidence, plan.judgement.repair.last, accepted));
+    lines.push_back(std::move(line));
+  }
+  return lines;
 }
 
 std::string backup_step(const BackupPlan& plan) {
@@ -222,6 +249,7 @@ Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const Bac
     TRUSS_ASSIGN(const auto file, create_anew(fs, temporary));
     TRUSS_TRY(copy_file(fs, plan.backup, *file));
     TRUSS_TRY(file->truncate(plan.database_bytes));
+    if (plan.mark) TRUSS_TRY(write_salvage_mark(*file, std::nullopt));
     TRUSS_TRY(names.keep_owner(dir.wal, temporary));
     return file->sync();
   };

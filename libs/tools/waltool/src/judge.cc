@@ -321,6 +321,7 @@ class Judge {
       return kWrongDatabase;
     if (missing && e_.db_lost()) return kCorruptDatabase;
     if (out_.lost.empty() && is_cut_without_database(e_)) return kCutWithoutDatabase;
+    if (out_.lost.empty() && is_alone_with_corrupt_end(e_, out_)) return kCorruptEnd;
     const bool forced = std::ranges::any_of(e_.conf_changes, is_forced, &ConfChangeAt::change);
     return forced && e_.db_is(DatabaseCondition::kWrongValues) ? kForcedCluster : kNone;
   }

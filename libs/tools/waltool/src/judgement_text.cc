@@ -141,6 +141,10 @@ class Explanation {
         return say(
             "the WAL breaks off and the database is missing or unreadable; no crash causes both, "
             "so acknowledged writes may be lost");
+      case kCorruptEnd:
+        return say(
+            "the end of the WAL has a corrupt record that no crash explains, and no other member "
+            "has a copy, so acknowledged writes may be lost");
     }
   }
 

@@ -33,6 +33,7 @@ struct Reasons {
     kCorruptDatabase,  ///< the database does not load, and the WAL cannot rebuild it
     kForcedCluster,
     kCutWithoutDatabase,
+    kCorruptEnd,  ///< see is_alone_with_corrupt_end()
   };
 
   Rule rule = Rule::kIntact;

@@ -43,6 +43,11 @@ std::optional<recovery::Settings> config_of(const DataDir& where, const Accepted
   return config.data_dir.empty() ? std::nullopt : std::optional(config);
 }
 
+/// Returns EROFS or EACCES if this process cannot write `path`, or else 0.
+int write_obstacle(const std::string& path) {
+  return ::access(path.c_str(), W_OK) != 0 && (errno == EROFS || errno == EACCES) ? errno : 0;
+}
+
 /// Whether a member would fail to load the database.
 bool fails_to_load(const Evidence& evidence) {
   return evidence.db_lost() && !evidence.database.goes_unnoticed();
@@ -101,8 +106,8 @@ MemberStart require_writable(const DataDir& where, const Evidence& evidence,
   const bool is_owner =
       ::stat(where.member.c_str(), &directory) == 0 && directory.st_uid == ::getuid();
   for (const std::string& path : {where.wal, where.snap, where.db, evidence.segments.back().path}) {
-    const int error = ::access(path.c_str(), W_OK) == 0 ? 0 : errno;
-    if (error != EROFS && (error != EACCES || !is_owner)) continue;
+    const int error = write_obstacle(path);
+    if (error == 0 || (error == EACCES && !is_owner)) continue;
     return recovery::StartForecast{
         Outcome::kRefuses,
         {recovery::Case::kUnusable},
@@ -112,6 +117,14 @@ MemberStart require_writable(const DataDir& where, const Evidence& evidence,
             ", the member " + words_for(member->outcome).sentence};
   }
   return member;
+}
+
+Result<> check_writable(std::vector<std::string> paths, const Evidence& evidence) {
+  paths.insert(paths.begin(), evidence.segments.back().path);
+  for (const std::string& path : paths)
+    if (const int error = write_obstacle(path); error != 0)
+      return fail_errno("open " + path, error);
+  return {};
 }
 
 Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,

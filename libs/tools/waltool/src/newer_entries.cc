@@ -6,6 +6,7 @@
 #include "truss/wal/scan.h"
 #include "truss/wal/sync_record.h"
 #include "truss/waltool/evidence.h"
+#include "truss/waltool/wal_tail.h"
 
 namespace truss::waltool {
 namespace {
@@ -46,10 +47,10 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
   if (member.db != db) return {};
   member.wal = separate_wal_dir(fs, db, member.wal);
   // Truss's sync record is older than a database that another program wrote last, and may describe
-  // another history. The WAL itself must then be read.
-  if (read_db(fs, db).value_or(schema::Summary()).foreign)
-    return member.wal.empty() ? "" : warning_of_newer_writes(fs, member.wal, raft::Index(applied));
+  // another history. The WAL itself must then be read, as it must without that record.
   const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
+  if (read_db(fs, db).value_or(schema::Summary()).foreign || (!member.wal.empty() && !synced))
+    return member.wal.empty() ? "" : warning_of_newer_writes(fs, member.wal, raft::Index(applied));
   if (synced && applied < synced->log.last_index.value()) {
     return "the database lacks the last " +
            std::to_string(synced->log.last_index.value() - applied) +
@@ -60,6 +61,20 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
   if (!member.wal.empty() || !commits_rarely) return {};
   return "the member's WAL is not in its data directory; if the member was not stopped cleanly, "
          "the database can lack the last acknowledged writes";
+}
+
+bool lacks_wal(FileSystem& fs, const std::string& path) {
+  if (!fs.stat(path).value_or(FileInfo()).directory) return false;
+  const auto where = locate(fs, path, "");
+  return !where && where.error().code == Code::kNotFound;
+}
+
+std::string doubt_about_wal(FileSystem& fs, const std::string& dir) {
+  if (lacks_wal(fs, dir)) return "the directory has no WAL, so acknowledged writes may be missing";
+  const auto tail = read_tail(fs, dir, "");
+  const std::string problem = tail ? tail->plan.problem : tail.error().message;
+  if (problem.empty()) return {};
+  return "cannot apply the WAL, so acknowledged writes may be missing: " + problem;
 }
 
 }  // namespace truss::waltool

@@ -7,6 +7,7 @@
 #include "replay_start.h"
 #include "truss/schema/key_value.h"
 #include "truss/waltool/history_match.h"
+#include "truss/waltool/torn_write.h"
 #include "truss/waltool/value_check.h"
 #include "wal_replay.h"
 
@@ -117,6 +118,11 @@ void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
   if (known > reached || evidence.ends_before_sync || evidence.lost_data) {
     out.unknown_keys = "the result may lack acknowledged writes after entry " + number(reached);
     out.damage.push_back("the entries after " + number(reached) + " are lost or were not replayed");
+  } else if (has_corrupt_end(evidence, reached)) {
+    out.unknown_keys = "the WAL ends with a corrupt record";
+    out.damage.push_back(
+        "the WAL has a corrupt record that no crash explains, so any entries after " +
+        number(reached) + " are lost, and they may have been acknowledged");
   } else if (std::ranges::any_of(evidence.faults, ends_log)) {
     out.unknown_keys = "the WAL ends with a torn or corrupt record";
   }
@@ -194,6 +200,12 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
     out.damage.push_back(out.mismatch);
   }
   return out;
+}
+
+std::uint64_t count_revisions(const std::vector<schema::RevisionRange>& ranges) {
+  std::uint64_t count = 0;
+  for (const auto& [first, last] : ranges) count += static_cast<std::uint64_t>(last - first) + 1;
+  return count;
 }
 
 std::string revision_ranges_text(const std::vector<schema::RevisionRange>& ranges) {

@@ -12,6 +12,7 @@
 #include "truss/waltool/judge.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/torn_write.h"
 
 namespace truss::waltool {
 namespace {
@@ -89,14 +90,10 @@ std::string obstacle_to_replay(const Evidence& e, Index applied) {
 }
 
 /// Whether a fault may hide an acknowledged entry. A crash tears records, but flips no bit.
-bool may_hide_entries(const Evidence& e) {
+bool may_hide_entries(const Evidence& e, Index intact) {
   const auto destroys = [](const Fault& f) { return !f.corrected && !wal::is_only_unusual(f); };
-  const auto is_corrupt_end = [](const Fault& f) {
-    return (f.kind == FaultKind::kBitFlip || f.kind == FaultKind::kUnreadable) && !f.corrected &&
-           !f.resumed && !f.no_entries;
-  };
   if (std::ranges::none_of(e.faults, destroys)) return false;
-  return std::ranges::any_of(e.faults, is_corrupt_end) || judge(e).verdict >= Verdict::kLost;
+  return has_corrupt_end(e, intact) || judge(e).verdict >= Verdict::kLost;
 }
 
 /// Returns why the directory may have held acknowledged writes after the entry `intact`.
@@ -105,7 +102,7 @@ std::string loss_after(const Evidence& e, Index intact) {
   if (known > intact || e.ends_before_sync || e.lost_data)
     return "the WAL entries after " + number(intact) + " are corrupt or missing";
   if (known < intact) return "the WAL ends before the database's last entry, " + number(intact);
-  return may_hide_entries(e) ? "the WAL has a corrupt record" : "";
+  return may_hide_entries(e, intact) ? "the WAL has a corrupt record" : "";
 }
 
 /// Whether the entries after `commit` are older than a snapshot from the leader, which has replaced

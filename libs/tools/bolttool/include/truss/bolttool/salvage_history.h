@@ -48,6 +48,9 @@ struct Salvaged {
     return is_replay_in_doubt() ? *refilled.unverified_after : missing->last;
   }
   AffectedKeys affected_keys() const;
+  /// Whether the result may lack records, or have wrong ones, as of the last entry that it has
+  /// applied. A result that only lacks later entries is a complete, older state.
+  bool may_lack_records() const;
 };
 
 struct SalvageFiles {

@@ -8,6 +8,7 @@
 #include "truss/schema/history.h"
 #include "truss/tool/names.h"
 #include "truss/waltool/judge.h"
+#include "truss/waltool/salvage_mark.h"
 
 /// Replaces a lost database with a backup. The backup is an earlier state of the same database, so
 /// the member's next start replays the WAL from there, and reaches the last write.
@@ -27,6 +28,9 @@ struct BackupPlan {
   Judgement judgement{};  ///< its repair must follow install_backup()
   /// The revisions that the backup lacks, as an incomplete salvage does, and that stay lost.
   std::vector<schema::RevisionRange> missing{};
+  std::optional<SalvageMark> mark{};  ///< set if the backup is the result of an incomplete salvage
+  /// `judgement` gives up a corrupt end of the WAL, which no other member can supply.
+  bool discards_end = false;
   std::vector<std::string> warnings{};
 };
 
@@ -38,10 +42,10 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
                                       const Evidence& evidence, const Judgement& judgement,
                                       const std::string& backup);
 
-/// Checks that the backup lacks no revision, unless the operator has `accepted` that loss on a
-/// member without other voters. Returns a line that counts an accepted loss, or an empty string.
+/// Checks that the backup and the WAL lack no data, unless the operator has `accepted` that loss on
+/// a member without other voters. Returns one line for each accepted loss.
 /// *Errors:* kFailedPrecondition.
-Result<std::string> check_missing_revisions(const BackupPlan& plan, bool accepted);
+Result<std::vector<std::string>> check_backup_losses(const BackupPlan& plan, bool accepted);
 
 /// Describes install_backup() in one line.
 std::string backup_step(const BackupPlan& plan);

@@ -29,6 +29,10 @@ MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement);
 MemberStart require_writable(const DataDir& where, const Evidence& evidence,
                              const MemberStart& member);
 
+/// Checks for a dry run that the last WAL segment, and those of `paths` that exist, are writable.
+/// *Errors:* those of a read-only file system and of missing permissions.
+Result<> check_writable(std::vector<std::string> paths, const Evidence& evidence);
+
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
 /// Invariant: the plan is RepairKind::kRecover, or `accepted.entries` is set and may_discard_lost()
 /// holds. Errors: those of recovery::repair_data_dir().

@@ -59,6 +59,9 @@ enum class RefillTarget {
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                       RefillTarget target, SalvageLosses& losses);
 
+/// Returns the number of revisions in `ranges`, which must not overlap.
+std::uint64_t count_revisions(const std::vector<schema::RevisionRange>& ranges);
+
 /// Lists the first ten ranges, as in `5, 8 to 12`, or returns `none`.
 std::string revision_ranges_text(const std::vector<schema::RevisionRange>& ranges);
 
