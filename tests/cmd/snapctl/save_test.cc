@@ -176,6 +176,29 @@ TEST_CASE("a snapshot that is older than a linearizable read is not saved") {
   CHECK(snaptool::save(posix, member.clock, options));
 }
 
+TEST_CASE("a stream that is older than a linearizable read fails, and gets no trailer") {
+  Breaker member(0);
+  const test_support::TempDir dir;
+  std::vector<std::uint64_t> left;
+  auto options = options_for(member.address, "-", left);
+  options.from.quorum_key = "";
+  options.scratch_file = [&] { return posix.open(dir / "copy", {.write = true, .create = true}); };
+  for (const bool through_scratch : {false, true}) {
+    options.drop_free_pages = through_scratch;
+    for (const std::uint64_t revision : {1, 2, 270, 271, 272}) {
+      CAPTURE(revision);
+      member.revision = revision;
+      std::string out;
+      const auto saved = snaptool::save_to_stream(posix, member.clock, options, [&](ByteView part) {
+        out += part;
+        return Result<>();
+      });
+      CHECK(saved.has_value() == (revision <= 271));
+      CHECK((out.size() == member.image.size()) == (revision <= 271));
+    }
+  }
+}
+
 TEST_CASE("snapctl lets a second pass before it asks again") {
   Breaker member(2);
   const test_support::TempDir dir;

@@ -6,6 +6,7 @@
 
 #include "free_pages.h"
 #include "image_sink.h"
+#include "truss/common/coding.h"
 #include "truss/common/own_files.h"
 #include "truss/common/rename_over.h"
 #include "truss/snaptool/records.h"
@@ -59,17 +60,46 @@ Result<> drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) 
   return {};
 }
 
+/// Returns the revision that a snapshot must have, or 0 if any snapshot will do.
+Result<std::int64_t> required_revision(client::Client& member, const SaveOptions& options) {
+  if (!options.from.quorum_key) return std::int64_t{0};
+  return confirmed_revision(member, *options.from.quorum_key);
+}
+
 /// A proxy may pass the read and the request for the snapshot to different members.
+Unexpected stale_snapshot(const std::string& from, std::int64_t revision) {
+  return fail(Code::kUnavailable,
+              "snapshot from " + from + " ends before revision " + std::to_string(revision) +
+                  ", which the cluster had reached; save from a member and not through a proxy, or "
+                  "pass --consistency s");
+}
+
+/// The most bytes that shows_revision() needs in one piece.
+constexpr std::size_t kRevisionEvidenceBytes = 10 + schema::kRevisionKeyBytes;
+
+/// Returns whether a part of a database has the key of the first record of `revision`, or the mark
+/// of a compaction that may have removed that record. A stream cannot be read as a tree, because a
+/// page may precede its parent.
+bool shows_revision(ByteView bytes, std::int64_t revision) {
+  constexpr std::size_t kNumberBytes = 8;
+  const auto wanted = static_cast<std::uint64_t>(revision);
+  for (std::size_t at = bytes.find('_', kNumberBytes);
+       at != ByteView::npos && at + kNumberBytes < bytes.size(); at = bytes.find('_', at + 1)) {
+    if (load_be64(bytes.data() + at + 1) != 0) continue;
+    const std::uint64_t found = load_be64(bytes.data() + at - kNumberBytes);
+    const bool is_compaction = bytes.substr(0, at - kNumberBytes).ends_with("CompactRev");
+    if (found == wanted || (is_compaction && found > wanted)) return true;
+  }
+  return false;
+}
+
 Result<> check_reaches(FileSystem& fs, const std::string& path, std::int64_t revision,
                        const std::string& from) {
   auto file = DbFile::open(fs, path, DbFile::Lock::kNone);
   const auto saved = file ? read_revisions(file->tx()) : Unexpected(file.error());
   if (!saved) return fail("snapshot from " + from, saved.error());
   if (saved->current >= revision) return {};
-  return fail(Code::kUnavailable,
-              "snapshot from " + from + " ends at revision " + std::to_string(saved->current) +
-                  ", but the cluster had reached " + std::to_string(revision) +
-                  "; save from a member and not through a proxy, or pass --consistency s");
+  return stale_snapshot(from, revision);
 }
 
 Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOptions& options,
@@ -80,10 +110,7 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
                    fs, part, {.trailer_bytes = snap::kImageHashBytes, .threads = options.threads}));
   Saved out;
   out.from = member.endpoint();
-  std::int64_t confirmed = 0;
-  if (options.from.quorum_key) {
-    TRUSS_ASSIGN(confirmed, confirmed_revision(member, *options.from.quorum_key));
-  }
+  TRUSS_ASSIGN(const std::int64_t confirmed, required_revision(member, options));
   std::uint64_t total = 0;
   auto streamed = member.snapshot([&](const client::Client::SnapshotPiece& piece) -> Result<> {
     if (total == 0) total = piece.bytes.size() + piece.remaining_bytes;
@@ -114,8 +141,9 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
 /// Passes a snapshot on to a sink, either as it arrives or after its free pages have been erased.
 class SnapshotRelay {
  public:
-  SnapshotRelay(const SaveOptions& options, const ByteSink& sink)
-      : options_(options), sink_(sink) {}
+  /// The snapshot must have `revision`. Revision 1 is the empty store, which has no record.
+  SnapshotRelay(const SaveOptions& options, const ByteSink& sink, std::int64_t revision)
+      : options_(options), sink_(sink), revision_(revision), is_current_(revision <= 1) {}
 
   std::uint64_t received() const { return received_; }
 
@@ -128,7 +156,7 @@ class SnapshotRelay {
   }
 
   /// `hash` is the verified trailer. It is updated if the snapshot changes.
-  Result<> finish(snap::ImageHash& hash) {
+  Result<> finish(snap::ImageHash& hash, const std::string& from) {
     if (scratch_) {
       TRUSS_TRY(erase_free_pages(*scratch_, hash).map_error(explain));
       std::string chunk(1 << 20, '\0');
@@ -137,6 +165,7 @@ class SnapshotRelay {
         TRUSS_TRY(forward({chunk.data(), got}));
       }
     }
+    if (!is_current_) return stale_snapshot(from, revision_);
     return sink_(held_);
   }
 
@@ -151,6 +180,8 @@ class SnapshotRelay {
 
   Result<> forward(ByteView bytes) {
     held_ += bytes;
+    static_assert(kRevisionEvidenceBytes <= snap::kImageHashBytes, "it may span two pieces");
+    is_current_ = is_current_ || shows_revision(held_, revision_);
     // One more byte is held back, so that an unverified image does not pass as a database file.
     const std::size_t ready = held_.size() - std::min(held_.size(), snap::kImageHashBytes + 1);
     TRUSS_TRY(sink_(ByteView(held_).substr(0, ready)));
@@ -160,6 +191,8 @@ class SnapshotRelay {
 
   const SaveOptions& options_;
   const ByteSink& sink_;
+  const std::int64_t revision_;
+  bool is_current_;
   std::unique_ptr<File> scratch_;
   std::uint64_t received_ = 0;
   std::string held_;
@@ -170,7 +203,8 @@ Result<Saved> stream_once(client::Client& member, const SaveOptions& options, co
   Saved out;
   out.from = member.endpoint();
   TrailingHasher hasher(snap::kImageHashBytes);
-  SnapshotRelay relay(options, sink);
+  TRUSS_ASSIGN(const std::int64_t confirmed, required_revision(member, options));
+  SnapshotRelay relay(options, sink, confirmed);
   const auto forward = [&](const client::Client::SnapshotPiece& piece) -> Result<> {
     if (out.version.empty()) out.version = piece.version;
     hasher.update(piece.bytes);
@@ -180,7 +214,7 @@ Result<Saved> stream_once(client::Client& member, const SaveOptions& options, co
   };
   TRUSS_TRY(member.snapshot(forward));
   TRUSS_ASSIGN(out.hash, compare(hasher, relay.received(), out.from));
-  TRUSS_TRY(relay.finish(out.hash));
+  TRUSS_TRY(relay.finish(out.hash, out.from));
   out.image_bytes = relay.received() - snap::kImageHashBytes;
   return out;
 }

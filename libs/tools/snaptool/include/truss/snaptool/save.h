@@ -46,8 +46,9 @@ Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
 
 /// Passes a member's snapshot to `sink`. With `drop_free_pages`, a snapshot from etcd goes through
 /// a scratch file, because only the whole tree shows which pages are free. The trailer is passed on
-/// only after it has been verified. A transfer is retried only if `sink` has received nothing yet.
-/// `sink` may run on the connection's thread. *Errors:* as for save(), and those of `sink`.
+/// only after it has been verified and, with `from.quorum_key`, only if the snapshot is current. A
+/// transfer is retried only if `sink` has received nothing yet. `sink` may run on the connection's
+/// thread. *Errors:* as for save(), and those of `sink`.
 Result<Saved> save_to_stream(FileSystem& fs, Clock& clock, const SaveOptions& options,
                              const ByteSink& sink, const Progress& progress = {});
 
