@@ -2,7 +2,7 @@
 #include "truss/snaptool/restore.h"
 
 #include <algorithm>
-#include <optional>
+#include <list>
 #include <ostream>
 #include <utility>
 
@@ -13,11 +13,13 @@
 #include "truss/cluster/member.h"
 #include "truss/cluster/recovery_rule.h"
 #include "truss/common/log.h"
+#include "truss/common/own_files.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "truss/tool/size_option.h"
+#include "truss/tool/unfinished.h"
 #include "truss/waltool/revision_options.h"
 
 namespace truss::snapctl {
@@ -37,6 +39,23 @@ struct RestoreArguments {
   std::int64_t revision = 0;
   bool all_members = false;
   ArchiveOptions place;
+};
+
+/// The finished directories of --all-members. A failure or an interruption removes them, so that
+/// the same command can be repeated.
+class CreatedDirectories {
+ public:
+  void add(const std::string& path) {
+    paths_.push_back(path);
+    unfinished_.emplace_back(path);
+  }
+  void remove(FileSystem& files) const {
+    for (const std::string& path : paths_) (void)remove_own_directory(files, path);
+  }
+
+ private:
+  std::vector<std::string> paths_;
+  std::list<tool::Unfinished> unfinished_;
 };
 
 tool::Record record_of(const Session& session, const snaptool::Restored& made, bool dry_run) {
@@ -141,11 +160,26 @@ Result<snaptool::RestorePlan> plan_member(const Session& session,
                              tool::beside(member.snapshot, ".cut"), "--wal-dir", member.wal_dir}));
 }
 
+Result<> check_destinations(const Session& session, const RestoreArguments& args,
+                            const std::vector<snaptool::RestoreOptions>& members) {
+  for (const snaptool::RestoreOptions& member : members) {
+    auto plan = plan_member(session, member);
+    if (!plan && plan.error().code == Code::kAlreadyExists && args.all_members) {
+      const std::string& parent = args.options.data_dir;
+      plan.error().suggestion = tool::suggest(tool::typed_with(
+          {"--data-dir", parent.empty() ? "restored" : tool::beside(parent, ".new")}));
+    }
+    if (!plan) return Unexpected(plan.error());
+    if (args.dry_run) TRUSS_TRY(snaptool::check_writable(session.files, *plan));
+  }
+  return {};
+}
+
 Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSource& source,
                       tool::Console& console) {
-  TRUSS_ASSIGN(const std::uint64_t bump, cluster::recovery_bump(args.revisions));
+  TRUSS_ASSIGN(const std::uint64_t bump, waltool::chosen_bump(args.revisions));
   TRUSS_ASSIGN(const auto members, selected_members(args, bump));
-  for (const snaptool::RestoreOptions& member : members) TRUSS_TRY(plan_member(session, member));
+  TRUSS_TRY(check_destinations(session, args, members));
   TRUSS_TRY(wait_for_file(session, args));
   const std::string& name = args.options.snapshot;
   const auto about_source = [&](const Error& error) {
@@ -154,24 +188,24 @@ Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSo
   };
   TRUSS_TRY(source.plan("").map_error(about_source));
   TRUSS_TRY(source.check_last_commit());
-  std::optional<cluster::ClusterId> first;
+  std::vector<snaptool::Restored> restored;
   for (const snaptool::RestoreOptions& member : members) {
-    TRUSS_ASSIGN(const snaptool::Restored made,
+    TRUSS_ASSIGN(snaptool::Restored made,
                  restore_member(session, args, with_source(member, source), console)
                      .map_error(about_source));
-    if (first && made.plan.cluster != *first)
-      return fail(Code::kFailedPrecondition,
-                  name + " changed during the restore; delete the new directories, and try again");
-    if (!first) {
-      source.warn();
-      announce_bump(bump, console);
-    }
+    if (!restored.empty() && made.plan.cluster != restored.front().plan.cluster)
+      return fail(Code::kFailedPrecondition, name + " changed during the restore; try again");
+    restored.push_back(std::move(made));
+  }
+  source.warn();
+  announce_bump(bump, console);
+  for (const snaptool::Restored& made : restored) {
     tool::Record record = record_of(session, made, args.dry_run);
     source.add_to(record);
     add_damage(session, record);
-    console.out << (!first || session.json() ? "" : "\n") << record.render(session.format());
+    if (&made != &restored.front() && !session.json()) console.out << "\n";
+    console.out << record.render(session.format());
     warn_about_member(made, console);
-    first = made.plan.cluster;
   }
   return {};
 }
@@ -192,13 +226,14 @@ void warn_of_archived_revisions(const RestoreArguments& args, const archive::Cat
 
 Result<archive::Restored> run_archive_restore(Session& session, const RestoreArguments& args,
                                               const archive::Point& point, tool::Console& console) {
-  TRUSS_TRY(cluster::recovery_bump(args.revisions));
+  TRUSS_TRY(waltool::chosen_bump(args.revisions));
   archive::RestoreOptions options{point, {}, args.revisions.keep, args.dry_run};
   options.allow_outdated_auth = args.place.allow_outdated_auth;
   // The archive chooses the default bump, because it knows revisions after the restored one.
   TRUSS_ASSIGN(options.members, selected_members(args, args.revisions.bump));
   TRUSS_ASSIGN(const archive::Archive from,
                args.place.open(session, args.options.snapshot, console));
+  TRUSS_TRY(check_destinations(session, args, options.members));
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
   Bar bar(session, console, "restoring");
@@ -233,7 +268,7 @@ int restore_archive(Session& session, const RestoreArguments& args, tool::Consol
   return tool::kFine;
 }
 
-int restore(Session& session, RestoreArguments args, tool::Console& console) {
+int restore_source(Session& session, RestoreArguments args, tool::Console& console) {
   std::string& source = args.options.snapshot;
   if (source.empty() == args.from.empty())
     return report(console,
@@ -251,6 +286,16 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
   }
   const auto done = restore_file(session, args, replayed, console);
   return done ? exit_after_work(session) : report(console, done.error());
+}
+
+int restore(Session& session, RestoreArguments args, tool::Console& console) {
+  CreatedDirectories created;
+  if (args.all_members)
+    args.options.on_created = [&created](const std::string& path) { created.add(path); };
+  const int code = restore_source(session, std::move(args), console);
+  // kFoundWrong reports a complete restore from a damaged source.
+  if (code != tool::kFine && code != tool::kFoundWrong) created.remove(session.files);
+  return code;
 }
 
 void add_archive_flags(tool::Command& command, RestoreArguments& args) {

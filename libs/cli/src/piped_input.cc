@@ -56,7 +56,9 @@ Result<int> copy_to_scratch(FileSystem& fs, int from, const std::string& scratch
   const Result<> copied = file ? copy_until_end(from, **file) : Unexpected(file.error());
   if (copied) return fd;
   ::close(fd);
-  return fail(what, copied.error());
+  // The message of a failed write names the temporary file, which the user has never seen.
+  const Error& error = copied.error();
+  return error.sys_errno != 0 ? fail_errno(what, error.sys_errno) : fail(what, error);
 }
 
 }  // namespace

@@ -1,5 +1,10 @@
 #include "truss/snaptool/restore.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+
 #include "restore_db.h"
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
@@ -163,6 +168,8 @@ Error about_input(FileSystem& fs, Error error, const RestoreOptions& options,
     const std::string copy = datadir::DataDir::in_member(staging.member).db;
     error = without_temporary_name(fs, std::move(error), copy, options.snapshot);
   }
+  const std::string first_segment = join_path(staging.wal, "0.tmp");
+  error = without_temporary_name(fs, std::move(error), first_segment, plan.wal_dir);
   error = without_temporary_name(fs, std::move(error), staging.wal, plan.wal_dir);
   return without_temporary_name(fs, std::move(error), staging.root, staging.target);
 }
@@ -211,8 +218,19 @@ Result<Restored> restore(FileSystem& fs, Process& process, Logger& log,
   if (!options.write_db) TRUSS_TRY(db_path_of(fs, options.snapshot));
   const StagingDirs staging(fs, plan);
   auto restored = build_or_clear(fs, process, log, options, plan, staging, progress);
-  if (restored) return restored;
-  return Unexpected(about_input(fs, restored.error(), options, plan, staging));
+  if (!restored) return Unexpected(about_input(fs, restored.error(), options, plan, staging));
+  if (options.on_created) options.on_created(staging.target);
+  return restored;
+}
+
+Result<> check_writable(FileSystem& fs, const RestorePlan& plan) {
+  for (const std::string& dir : {plan.data_dir, plan.wal_dir}) {
+    const std::string base = nearest_existing(fs, dir);
+    if (::faccessat(AT_FDCWD, base.c_str(), W_OK | X_OK, AT_EACCESS) == 0) continue;
+    const int error = errno;
+    return fail_errno("cannot write " + dir, error);
+  }
+  return {};
 }
 
 Result<Restored> preview_restore(FileSystem& fs, const RestoreOptions& options,

@@ -41,6 +41,8 @@ struct RestoreOptions {
   /// Writes the db to the path that it is given, in place of a copy of `snapshot`.
   std::function<Result<>(const std::string& path)> write_db = {};
   Replay replay = {};  ///< if set, is applied to the copy of `snapshot`, a member's database
+  /// If set, is told the directory that the restore has added: `data_dir`, or `member` inside it.
+  std::function<void(const std::string& path)> on_created = {};
 };
 
 /// What a restore is going to make, or has made.
@@ -66,6 +68,10 @@ struct Restored {
 /// contradict each other; kAlreadyExists if a directory to be made is there and not empty
 /// (a volume's lost+found doesn't count).
 Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options);
+
+/// Fails if the kernel would not let this process create the plan's directories. It writes nothing,
+/// and does not check the free space. *Errors:* I/O.
+Result<> check_writable(FileSystem& fs, const RestorePlan& plan);
 
 /// Returns the options for each member of `initial_cluster`, with the directory NAME.etcd below
 /// `data_dir`. *Errors:* kInvalidArgument.

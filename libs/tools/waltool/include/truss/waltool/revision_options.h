@@ -5,7 +5,7 @@
 
 namespace truss::waltool {
 
-/// Adds the flags that cluster::recovery_bump() interprets. `flags` must outlive `command`.
+/// Adds the flags that chosen_bump() interprets. `flags` must outlive `command`.
 inline void add_revision_options(tool::Command& command, cluster::RevisionFlags& flags) {
   command
       .flag("--keep-revisions",
@@ -20,6 +20,18 @@ inline void add_revision_options(tool::Command& command, cluster::RevisionFlags&
             "mark all earlier revisions as compacted, so that watch clients reload their data; "
             "this is the default, and the flag is accepted for compatibility with etcdutl",
             &flags.mark_compacted);
+}
+
+/// Returns cluster::recovery_bump() for the running command line. Errors: kInvalidArgument, also
+/// for the values with which etcdutl keeps the revisions, because they would have no effect.
+inline Result<std::uint64_t> chosen_bump(const cluster::RevisionFlags& flags) {
+  const bool no_bump = flags.bump == 0 && tool::was_given("--bump-revision");
+  const bool no_mark = !flags.mark_compacted && tool::was_given("--mark-compacted");
+  if (flags.keep || (!no_bump && !no_mark)) return cluster::recovery_bump(flags);
+  return fail(Code::kInvalidArgument,
+              std::string(no_bump ? "--bump-revision 0" : "--mark-compacted=false") +
+                  " cannot turn off the default; to keep the revisions and the key history, pass "
+                  "--keep-revisions instead");
 }
 
 }  // namespace truss::waltool
