@@ -47,8 +47,52 @@ const char* kind_name(UndeleteStep::Kind kind) {
       return "terminating";
     case UndeleteStep::Kind::kOwnerless:
       return "ownerless";
+    case UndeleteStep::Kind::kLeaseUnknown:
+      return "lease-unknown";
+    case UndeleteStep::Kind::kLeaseDenied:
+      return "lease-denied";
   }
   return "";
+}
+
+/// Returns why a key cannot be restored, and what the user can do.
+const char* obstacle_text(UndeleteStep::Kind kind, const snaptool::UndeleteCounts& counts) {
+  switch (kind) {
+    case UndeleteStep::Kind::kLeaseUnknown:
+      return "the lease belongs to another cluster; to restore such keys without a lease, add "
+             "--only KEY for each";
+    case UndeleteStep::Kind::kLeaseDenied:
+      return "the lease also holds a key that this user may not write; log in as a user who may, "
+             "or add --only KEY for each such key to restore it without a lease";
+    case UndeleteStep::Kind::kOwnerless:
+      return "Kubernetes deletes an object whose owners are gone; select the owners too, or add "
+             "--only KEY for each such object to write it anyway";
+    case UndeleteStep::Kind::kMarked:
+      return "the value has a deletionTimestamp; choose an earlier state, or select other keys";
+    case UndeleteStep::Kind::kTerminating:
+      return "Kubernetes is still deleting the object, its namespace or its definition; wait "
+             "until that is gone, or select other keys";
+    default:
+      return counts.needs_unguarded == counts.too_large
+                 ? "the condition that protects concurrent writes makes the request too large; "
+                   "raise the members' --max-request-bytes, or stop the writers of these keys and "
+                   "add --unguarded"
+                 : "the request is too large; raise the members' --max-request-bytes, or select "
+                   "other keys";
+  }
+}
+
+/// Prints one line for each kind of obstacle, and returns the exit code.
+int report_obstacles(const snaptool::UndeleteCounts& counts, tool::Console& console) {
+  for (const auto& [kind, obstacle] : counts.obstacles) {
+    console.err << "snapctl: cannot restore " << tool::printable(obstacle.first_key);
+    if (obstacle.keys > 1) console.err << " and " << obstacle.keys - 1 << " more";
+    console.err << (counts.blocked ? ", so nothing was written: " : ": ")
+                << obstacle_text(kind, counts) << "\n";
+  }
+  const bool needs_choice = counts.obstacles.contains(UndeleteStep::Kind::kLeaseUnknown) ||
+                            counts.obstacles.contains(UndeleteStep::Kind::kLeaseDenied);
+  return counts.refused || (counts.blocked && needs_choice) ? tool::kRefused : tool::kFoundWrong;
 }
 
 snaptool::IfChanged policy(const UndeleteArguments& args) {
@@ -160,7 +204,7 @@ class Printer {
       out_ << json_line([&](tool::JsonWriter& json) {
         json.key("steps").raw("[" + steps_ + "]");
         json.field("dryRun", dry_run)
-            .field("refused", c.refused)
+            .field("refused", c.refused || c.blocked)
             .field("restored", c.restored)
             .field("overwritten", c.overwritten)
             .field("changed", c.changed)
@@ -193,13 +237,14 @@ class Printer {
            << " written (--if-changed=skip leaves them, --if-changed=overwrite replaces them)\n";
       return;
     }
+    if (c.blocked) return;
     out_ << (dry_run ? "to restore: " : "restored: ") << c.restored
          << ", overwritten: " << c.overwritten << ", left as changed: " << c.changed
          << ", written concurrently by other clients: " << c.raced << "\n";
     explain(c.too_large, "too-large",
             "not restored, because they exceed the member's --max-request-bytes");
     explain(c.had_lease, "without their lease",
-            "their lease has ended, so these keys do not expire");
+            "their lease has ended or cannot be used, so these keys do not expire");
     explain(
         c.leased, "leased",
         "not restored, because their lease has ended; name a key to restore it without a lease");
@@ -289,13 +334,9 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
                                       : std::vector<std::string>();
     console.out << "next: " << tool::command_line(tool::typed_with(skip)) << "\n";
   }
-  if (counts->too_large > 0 && !args.unguarded)
-    console.err
-        << "snapctl: the condition that protects concurrent writes adds to the request size; raise "
-           "--max-request-bytes, or stop the writers of these keys and add --unguarded\n";
+  if (!counts->obstacles.empty()) return report_obstacles(*counts, console);
   if (counts->source_has_keys && !counts->doomed &&
-      counts->restored + counts->overwritten + counts->changed + counts->raced + counts->too_large +
-              counts->leased ==
+      counts->restored + counts->overwritten + counts->changed + counts->raced + counts->leased ==
           0 &&
       console.err_is_tty)
     console.err << "snapctl: the cluster already has the selected keys, with the same values\n";
@@ -312,8 +353,7 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
                 << (among_deleted ? "\n" : "; use a state from before the deletion\n");
     return tool::kFoundWrong;
   }
-  return wrong || counts->doomed || counts->too_large > 0 ? tool::kFoundWrong
-                                                          : exit_after_work(session);
+  return wrong || counts->doomed ? tool::kFoundWrong : exit_after_work(session);
 }
 
 }  // namespace
@@ -336,8 +376,9 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
       "key gets the value that it had before its latest deletion. If --prefix finds several "
       "deletions, the command lists them and writes nothing until you choose with --deleted-at.");
   command.describe(
-      "A key gets its lease back. If that lease has ended, the key stays deleted, unless you name "
-      "it with KEY or --only.");
+      "A key gets its lease back. If that lease has ended, the key stays deleted. If the lease "
+      "belongs to another cluster, or holds a key that you may not write, nothing is written. In "
+      "these cases, a key that you name with KEY or --only is restored without a lease.");
   command.describe(
       "--namespace restores a Kubernetes namespace with the objects that it had just before it was "
       "marked for deletion. It fails while the namespace is still terminating, and it leaves "
@@ -360,7 +401,7 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
   };
   command
       .parsed("--deleted-at", "REVISION",
-              "undo only the deletion at this revision, as `walctl log` and `history` print it, or "
+              "undo only the deletion at this revision, as `snapctl history` prints it, or "
               "those at FIRST..LAST, inclusive",
               take_deleted_at)
       .option("--rev", "REVISION",
@@ -392,10 +433,10 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
                "10.0.0.1:2379")
       .example("Restore one key from a backup archive:",
                "snapctl undelete --only config --from /mnt/backup/etcd --at '10m ago'")
-      .exit_code(tool::kFoundWrong,
-                 "undelete skipped keys that are too large or that other clients wrote "
-                 "concurrently, found objects that Kubernetes would delete again, or found no key "
-                 "for a selector")
+      .exit_code(
+          tool::kFoundWrong,
+          "undelete skipped keys that other clients wrote concurrently, or found keys that are "
+          "too large, objects that Kubernetes would delete again, or no key for a selector")
       .run([&session, args](tool::Console& c) { return undelete(session, *args, c); });
   return args;
 }

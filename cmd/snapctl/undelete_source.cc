@@ -279,6 +279,30 @@ Result<> SelectedKeys::add_namespace(const std::string& name) {
   return {};
 }
 
+Result<bool> SelectedKeys::source_has_cluster_ids() {
+  TRUSS_ASSIGN(const client::Header own, snaptool::current_header(to_.reader(), range()));
+  if (!other_) return snaptool::has_member(files_.back(), own.member_id);
+  TRUSS_ASSIGN(const client::Header source, snaptool::current_header(other_->reader(), range()));
+  return source.cluster_id == own.cluster_id;
+}
+
+// A lease that the cluster lacks has ended if the source lacks it too, or the cluster once had it.
+Result<bool> SelectedKeys::lease_has_ended(const schema::KeyValueView& kv) {
+  // The Events of a namespace are left out in either case.
+  if (history_ == &to_ || !is_requested(kv.key)) return true;
+  TRUSS_ASSIGN(const bool in_source, other_ ? snaptool::has_lease(*other_->client, kv.lease)
+                                            : snaptool::has_lease(files_.back(), kv.lease));
+  if (!in_source) return true;
+  if (!lease_origin_) {
+    TRUSS_ASSIGN(const bool same_ids, source_has_cluster_ids());
+    lease_origin_.emplace(
+        cluster(),
+        other_ ? snaptool::key_reader(other_->reader()) : snaptool::key_reader(files_.back()),
+        range(), same_ids);
+  }
+  return lease_origin_->cluster_had(kv);
+}
+
 snaptool::UndeleteSource SelectedKeys::source() {
   const auto open_all = [this]() -> Result<std::unique_ptr<snaptool::KeySource>> {
     std::unique_ptr<snaptool::KeySource> all;
@@ -295,7 +319,8 @@ snaptool::UndeleteSource SelectedKeys::source() {
     for (const snaptool::DbFile& file : files_) TRUSS_TRY(check_unchanged(session_, file));
     return {};
   };
-  return {open_all, unchanged, [this] { return check_all_matched(); }};
+  return {open_all, unchanged, [this] { return check_all_matched(); },
+          [this](const schema::KeyValueView& kv) { return lease_has_ended(kv); }};
 }
 
 Error SelectedKeys::with_advice(const Error& error) const {

@@ -9,6 +9,7 @@
 #include "sources.h"
 #include "truss/archive/history.h"
 #include "truss/snaptool/deletions.h"
+#include "truss/snaptool/lease_origin.h"
 #include "truss/snaptool/namespaces.h"
 #include "truss/snaptool/undelete.h"
 
@@ -74,6 +75,8 @@ class SelectedKeys {
   Result<snaptool::NamespaceState> find_namespace(const std::string& name);
   Result<> check_not_terminating(const snaptool::KeyReader& reader,
                                  const snaptool::NamespaceState& state);
+  Result<bool> source_has_cluster_ids();
+  Result<bool> lease_has_ended(const schema::KeyValueView& kv);
   Unexpected missing(const std::string& what);
   std::string older_sources() const;
 
@@ -91,6 +94,7 @@ class SelectedKeys {
   std::optional<snaptool::KeySet> requested_;  ///< the keys that KEY, --only and --prefix select
   std::set<std::string, std::less<>> named_;   ///< the values of KEY and --only
   snaptool::Deletions deletions_;
+  std::optional<snaptool::LeaseOrigin> lease_origin_;  ///< created when it is first needed
   std::vector<snaptool::KeyRange> ranges_;
   std::vector<snaptool::NamespaceState> namespaces_;
   /// Each function opens one part of the selection: a namespace, or the requested keys.

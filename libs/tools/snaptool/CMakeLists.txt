@@ -19,6 +19,7 @@ truss_library(snaptool
     src/scratch_database.cc
     src/key_source.cc
     src/diff.cc
+    src/lease_origin.cc
     src/undelete.cc
     src/member_options.cc
     src/diff_members.cc

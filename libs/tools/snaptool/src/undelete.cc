@@ -1,6 +1,7 @@
 #include "truss/snaptool/undelete.h"
 
 #include <absl/container/flat_hash_map.h>
+#include <google/protobuf/io/coded_stream.h>
 
 #include <algorithm>
 #include <map>
@@ -10,8 +11,10 @@
 
 #include "object_plan.h"
 #include "truss/client/error_kind.h"
+#include "truss/common/json_writer.h"
 #include "truss/proto/rpc.pb.h"
 #include "truss/snaptool/diff.h"
+#include "truss/snaptool/lease_origin.h"
 
 namespace truss::snaptool {
 namespace {
@@ -27,56 +30,87 @@ constexpr std::uint64_t kMaxBytes = 512u << 10;
 struct Write {
   Client::GuardedPut put;
   Kind kind = Kind::kRestore;
-  bool lease_ended = false;
+  bool lost_lease = false;
   bool unreadable = false;
 
   /// The guard repeats the key.
   std::uint64_t bytes() const { return 2 * put.key.size() + put.value.size(); }
 };
 
-/// Asks the cluster which leases have ended, once for each lease.
-class EndedLeases {
- public:
-  explicit EndedLeases(Client& cluster) : cluster_(cluster) {}
+enum class LeaseState : std::uint8_t { kUsable, kEnded, kUnknown };
 
-  /// Returns false for the ID 0, which is no lease.
-  Result<bool> contains(std::int64_t id) {
+/// Asks for the state of each lease once.
+class LeaseStates {
+ public:
+  LeaseStates(const UndeleteSource& from, Client& cluster) : from_(from), cluster_(cluster) {}
+
+  /// Returns kUsable for a key without a lease.
+  Result<LeaseState> of(const schema::KeyValueView& kv) {
     constexpr std::size_t kMaxRemembered = 1'000'000;
-    if (id == 0) return false;
-    if (const auto found = ended_.find(id); found != ended_.end()) return found->second;
-    if (ended_.size() >= kMaxRemembered) ended_.clear();
-    TRUSS_ASSIGN(const bool ended, ask(id));
-    return ended_[id] = ended;
+    if (kv.lease == 0) return LeaseState::kUsable;
+    if (const auto found = states_.find(kv.lease); found != states_.end()) return found->second;
+    if (states_.size() >= kMaxRemembered) states_.clear();
+    TRUSS_ASSIGN(const LeaseState state, ask(kv));
+    return states_[kv.lease] = state;
   }
-  void add(std::int64_t id) { ended_[id] = true; }
+  void set_ended(std::int64_t id) { states_[id] = LeaseState::kEnded; }
 
  private:
-  Result<bool> ask(std::int64_t id) {
-    etcdserverpb::LeaseTimeToLiveRequest request;
-    request.set_id(id);
-    TRUSS_ASSIGN(const SharedBytes bytes,
-                 cluster_.call("/etcdserverpb.Lease/LeaseTimeToLive", request.SerializeAsString()));
-    etcdserverpb::LeaseTimeToLiveResponse response;
-    if (!response.ParseFromArray(bytes.view().data(), static_cast<int>(bytes.view().size())))
-      return fail(Code::kInternal, "the member sent a malformed LeaseTimeToLive response");
-    return response.ttl() < 0;
+  Result<LeaseState> ask(const schema::KeyValueView& kv) {
+    TRUSS_ASSIGN(const bool present, has_lease(cluster_, kv.lease));
+    if (present) return LeaseState::kUsable;
+    TRUSS_ASSIGN(const bool ended, from_.lease_has_ended(kv));
+    return ended ? LeaseState::kEnded : LeaseState::kUnknown;
   }
 
+  const UndeleteSource& from_;
   Client& cluster_;
-  absl::flat_hash_map<std::int64_t, bool> ended_;
+  absl::flat_hash_map<std::int64_t, LeaseState> states_;
 };
 
 /// Returns what to do about a key of the source (A), apart from the plan for Kubernetes objects.
-Kind first_decision(const Difference& d, bool lease_ended, const UndeleteOptions& options) {
-  if (lease_ended && !options.is_named(d.a.key)) return Kind::kLeased;
-  if (d.kind == Difference::Kind::kRemoved) return Kind::kRestore;
-  if (options.if_changed == IfChanged::kOverwrite) return Kind::kOverwrite;
+Kind first_decision(const Difference& d, LeaseState lease, const UndeleteOptions& options) {
+  const bool lacks_lease = lease != LeaseState::kUsable && !options.is_named(d.a.key);
+  // The leased objects of a namespace are its Events, which must not prevent its restore.
+  if (lacks_lease && (lease == LeaseState::kEnded || options.by_namespace(d.a.key)))
+    return Kind::kLeased;
+  const bool absent = d.kind == Difference::Kind::kRemoved;
+  if (absent || options.if_changed == IfChanged::kOverwrite) {
+    if (lacks_lease) return Kind::kLeaseUnknown;
+    return absent ? Kind::kRestore : Kind::kOverwrite;
+  }
   if (options.if_changed == IfChanged::kRefuse) return Kind::kChanged;
   const auto present = display::object_metadata(d.b.value);
   return present && present->marked ? Kind::kTerminating : Kind::kChanged;
 }
 
 bool writes(Kind kind) { return kind == Kind::kRestore || kind == Kind::kOverwrite; }
+
+/// Returns whether the key keeps all others from being written. A namespace cannot be selected in
+/// parts, so it is restored without the objects that Kubernetes would delete again.
+bool is_obstacle(Kind kind, ByteView key, const UndeleteOptions& options) {
+  if (kind == Kind::kMarked || kind == Kind::kTerminating || kind == Kind::kOwnerless)
+    return !options.by_namespace(key);
+  return kind == Kind::kTooLarge || kind == Kind::kLeaseUnknown || kind == Kind::kLeaseDenied;
+}
+
+/// Returns the encoded size of a number in a protobuf message, without the field's tag.
+std::size_t number_bytes(std::uint64_t number) {
+  return google::protobuf::io::CodedOutputStream::VarintSize64(number);
+}
+
+/// Returns by how much a transaction with one guarded put is larger than the plain put.
+std::size_t guard_bytes(const Client::GuardedPut& put) {
+  const auto field = [](std::size_t bytes) { return 1 + number_bytes(bytes) + bytes; };
+  const auto number = [](std::int64_t n) {
+    return 1 + number_bytes(static_cast<std::uint64_t>(n));
+  };
+  const std::size_t key = field(put.key.size());
+  const std::size_t plain =
+      key + field(put.value.size()) + (put.lease == 0 ? 0 : number(put.lease));
+  const std::size_t compare = number(etcdserverpb::Compare::MOD) + key + number(put.mod_revision);
+  return field(compare) + field(field(plain)) - plain;
+}
 
 /// Calls `visit` for each key of the source that the member lacks or has with another value.
 Result<DiffCounts> for_each_difference(const UndeleteSource& from, Client& to, const KeySet& range,
@@ -102,14 +136,14 @@ struct Survey {
   DiffCounts compared;
 };
 
-Result<Survey> survey_keys(const UndeleteSource& from, Client& to, EndedLeases& ended,
+Result<Survey> survey_keys(const UndeleteSource& from, Client& to, LeaseStates& leases,
                            const UndeleteOptions& options) {
   constexpr std::size_t kMaxObjects = 2'000'000;
   Survey out;
   MetadataBudget budget;
   const auto add = [&](const Difference& d) -> Result<> {
-    TRUSS_ASSIGN(const bool lease_ended, ended.contains(d.a.lease));
-    const Kind kind = first_decision(d, lease_ended, options);
+    TRUSS_ASSIGN(const LeaseState lease, leases.of(d.a));
+    const Kind kind = first_decision(d, lease, options);
     if (kind == Kind::kChanged) ++out.changed;
     auto metadata = writes(kind) ? display::object_metadata(d.a.value) : std::nullopt;
     if (!metadata) return {};
@@ -127,10 +161,10 @@ Result<Survey> survey_keys(const UndeleteSource& from, Client& to, EndedLeases& 
 
 class Undeleter {
  public:
-  Undeleter(const UndeleteSource& from, Client& to, EndedLeases& ended,
+  Undeleter(const UndeleteSource& from, Client& to, LeaseStates& leases,
             const UndeleteOptions& options, const std::vector<PlannedObject>& objects,
             const UndeleteSink& sink)
-      : from_(from), to_(to), ended_(ended), options_(options), objects_(objects), sink_(sink) {}
+      : from_(from), to_(to), leases_(leases), options_(options), objects_(objects), sink_(sink) {}
 
   /// Reads the source once for each batch of objects that fits into memory.
   Result<> run() {
@@ -155,14 +189,14 @@ class Undeleter {
     return found != objects_.end() && found->key == key ? &*found : nullptr;
   }
 
-  Kind decide(const Difference& d, bool lease_ended, const PlannedObject* object) const {
-    const Kind kind = first_decision(d, lease_ended, options_);
+  Kind decide(const Difference& d, LeaseState lease, const PlannedObject* object) const {
+    const Kind kind = first_decision(d, lease, options_);
     if (!writes(kind)) return kind;
     // An object that the plan lacks was deleted or changed after the survey.
     if (object == nullptr) return display::object_metadata(d.a.value) ? Kind::kRaced : kind;
     if (object->fate == Fate::kMarked) return Kind::kMarked;
     if (object->fate == Fate::kTerminating) return Kind::kTerminating;
-    return object->is_written() ? kind : Kind::kOwnerless;
+    return object->fate == Fate::kKept || options_.is_named(d.a.key) ? kind : Kind::kOwnerless;
   }
 
   /// Handles the objects at positions [first, end). The first pass also handles all other keys.
@@ -172,11 +206,12 @@ class Undeleter {
       const PlannedObject* object = planned(d.a.key);
       if (object == nullptr ? first > 0 : object->position < first || object->position >= end)
         return {};
-      TRUSS_ASSIGN(const bool lease_ended, ended_.contains(d.a.lease));
+      TRUSS_ASSIGN(const LeaseState lease, leases_.of(d.a));
+      const bool lost_lease = lease != LeaseState::kUsable;
       Write write{{std::string(d.a.key), std::string(d.a.value), d.b.mod_revision,
-                   lease_ended ? 0 : d.a.lease},
-                  decide(d, lease_ended, object),
-                  lease_ended,
+                   lost_lease ? 0 : d.a.lease},
+                  decide(d, lease, object),
+                  lost_lease,
                   object != nullptr && !object->metadata.readable};
       if (object != nullptr && object->fate == Fate::kOwnerless) ++counts.ownerless;
       if (object == nullptr) return add(std::move(write));
@@ -218,6 +253,10 @@ class Undeleter {
   }
 
   void tell(const Write& write, Kind kind) {
+    if (is_obstacle(kind, write.put.key, options_)) {
+      UndeleteObstacle& obstacle = counts.obstacles[kind];
+      if (obstacle.keys++ == 0) obstacle.first_key = write.put.key;
+    }
     sink_({kind, write.put.key, write.put.value.size(), write.put.mod_revision});
   }
   void settle(const Write& write, bool done) {
@@ -226,43 +265,62 @@ class Undeleter {
       return tell(write, Kind::kRaced);
     }
     ++(write.kind == Kind::kRestore ? counts.restored : counts.overwritten);
-    counts.had_lease += write.lease_ended ? 1 : 0;
+    counts.had_lease += write.lost_lease ? 1 : 0;
     counts.unreadable += write.unreadable ? 1 : 0;
     tell(write, write.kind);
   }
-  /// Halves a batch until its guards hold, its leases exist, and it fits the member's limits, which
-  /// may be lowered.
+  /// Halves a batch until its guards hold, its leases can be used, and it fits the member's limits,
+  /// which may be lowered.
   Result<> write_batch(std::span<const Write> batch) {
     auto done = options_.dry_run ? rehearse(batch) : commit(batch);
     if (client::failed_with(done, client::ErrorKind::kTooLarge) && batch.size() == 1 &&
         options_.unguarded)
       done =
           options_.dry_run ? rehearse_unguarded(batch.front()) : put_unguarded(batch.front().put);
+    const Code code = done ? Code::kOk : done.error().code;
     const bool lease_ended =
-        !done && done.error().code == Code::kNotFound &&
+        code == Code::kNotFound &&
         std::ranges::any_of(batch, [](const Write& write) { return write.put.lease != 0; });
-    if (!done && !lease_ended && !client::failed_with(done, client::ErrorKind::kTooLarge))
+    const bool denied = code == Code::kPermissionDenied;
+    if (!done && !lease_ended && !denied &&
+        !client::failed_with(done, client::ErrorKind::kTooLarge))
       return Unexpected(done.error());
-    if (batch.size() == 1 && lease_ended) return handle_ended_lease(batch.front());
     if (batch.size() > 1 && !done.value_or(false)) {
       TRUSS_TRY(write_batch(batch.first(batch.size() / 2)));
       return write_batch(batch.subspan(batch.size() / 2));
     }
-    if (done) {
-      for (const Write& write : batch) settle(write, *done);
-    } else {
-      ++counts.too_large;
-      tell(batch.front(), Kind::kTooLarge);
-    }
+    if (lease_ended) return handle_ended_lease(batch.front());
+    if (denied) return handle_denial(batch.front(), done.error());
+    if (!done) return handle_too_large(batch.front());
+    for (const Write& write : batch) settle(write, *done);
     return {};
   }
-  /// Decides again about a key whose lease has ended since the first decision.
-  Result<> handle_ended_lease(Write write) {
-    ended_.add(std::exchange(write.put.lease, 0));
-    write.lease_ended = true;
+  /// Writes a named key without its lease, and leaves any other key out as `otherwise`.
+  Result<> drop_lease(Write write, Kind otherwise) {
+    write.put.lease = 0;
+    write.lost_lease = true;
     if (options_.is_named(write.put.key)) return write_batch({&write, 1});
-    write.kind = Kind::kLeased;
+    write.kind = otherwise;
     return leave_out(write);
+  }
+  /// Decides again about a key whose lease has ended since the first decision.
+  Result<> handle_ended_lease(const Write& write) {
+    leases_.set_ended(write.put.lease);
+    return drop_lease(write, Kind::kLeased);
+  }
+  /// To attach a key to a lease, the user must be allowed to write every key of that lease.
+  Result<> handle_denial(const Write& write, const Error& error) {
+    const Write bare{{write.put.key, "", 0, 0}};
+    if (write.put.lease != 0 && rehearse({&bare, 1})) return drop_lease(write, Kind::kLeaseDenied);
+    return fail("cannot write " + printable(write.put.key) +
+                    ", so select other keys, or log in as a user who may write it",
+                error);
+  }
+  Result<> handle_too_large(const Write& write) {
+    ++counts.too_large;
+    if (!options_.unguarded && rehearse_unguarded(write)) ++counts.needs_unguarded;
+    tell(write, Kind::kTooLarge);
+    return {};
   }
   /// Returns the key at a revision. An absent key has the mod revision 0.
   Result<client::KeyValue> key_at(const std::string& key, std::int64_t revision) {
@@ -296,30 +354,30 @@ class Undeleter {
   /// values. Only a write that is larger than all accepted ones gets a filler of its size.
   Result<bool> rehearse(std::span<const Write> batch) {
     constexpr std::int64_t kImpossibleRevision = -1;
-    constexpr std::size_t kExtraGuardBytes = 9;  // A negative number has a longer encoding.
     const Write& largest = *std::ranges::max_element(batch, {}, &Write::bytes);
+    // A negative number has a longer encoding.
+    const std::size_t extra = number_bytes(static_cast<std::uint64_t>(kImpossibleRevision)) -
+                              number_bytes(static_cast<std::uint64_t>(largest.put.mod_revision));
     std::vector<Client::GuardedPut> puts;
     for (const Write& write : batch) {
       puts.push_back({write.put.key, "", kImpossibleRevision, write.put.lease});
       if (&write == &largest && write.bytes() > largest_accepted_)
-        puts.back().value.resize(std::max(write.put.value.size(), kExtraGuardBytes) -
-                                 kExtraGuardBytes);
+        puts.back().value.resize(std::max(write.put.value.size(), extra) - extra);
     }
     TRUSS_TRY(to_.put_guarded(puts));
     largest_accepted_ = std::max(largest_accepted_, largest.bytes());
     return true;
   }
-  /// Rehearses a guarded write whose request is about as large as the plain put.
+  /// Rehearses a guarded write whose request is as large as the plain put.
   Result<bool> rehearse_unguarded(Write write) {
-    constexpr std::size_t kTransactionBytes = 16;
     std::string& value = write.put.value;
-    value.resize(value.size() - std::min(value.size(), write.put.key.size() + kTransactionBytes));
+    value.resize(value.size() - std::min(value.size(), guard_bytes(write.put)));
     return rehearse({&write, 1});
   }
 
   const UndeleteSource& from_;
   Client& to_;
-  EndedLeases& ended_;
+  LeaseStates& leases_;
   const UndeleteOptions& options_;
   const std::vector<PlannedObject>& objects_;
   const UndeleteSink& sink_;
@@ -329,12 +387,12 @@ class Undeleter {
 };
 
 /// Reports only the keys that keep the others from being written.
-Result<UndeleteCounts> refuse(const UndeleteSource& from, Client& to, EndedLeases& ended,
+Result<UndeleteCounts> refuse(const UndeleteSource& from, Client& to, LeaseStates& leases,
                               const UndeleteOptions& options, const UndeleteSink& sink) {
   UndeleteCounts out;
   const auto report = [&](const Difference& d) -> Result<> {
-    TRUSS_ASSIGN(const bool lease_ended, ended.contains(d.a.lease));
-    if (first_decision(d, lease_ended, options) != Kind::kChanged) return {};
+    TRUSS_ASSIGN(const LeaseState lease, leases.of(d.a));
+    if (first_decision(d, lease, options) != Kind::kChanged) return {};
     TRUSS_TRY(from.unchanged());
     ++out.changed;
     sink({Kind::kChanged, std::string(d.a.key), d.a.value.size(), d.b.mod_revision});
@@ -346,28 +404,53 @@ Result<UndeleteCounts> refuse(const UndeleteSource& from, Client& to, EndedLease
   return out;
 }
 
-}  // namespace
-
-Result<UndeleteCounts> undelete(const UndeleteSource& from, client::Client& to,
-                                const UndeleteOptions& options, const UndeleteSink& sink) {
-  EndedLeases ended(to);
-  TRUSS_ASSIGN(Survey survey, survey_keys(from, to, ended, options));
-  if (survey.compared.a_has_keys) TRUSS_TRY(from.complete());
-  const bool refused = options.if_changed == IfChanged::kRefuse && survey.changed > 0;
-  if (refused && !options.dry_run) return refuse(from, to, ended, options, sink);
-  TRUSS_ASSIGN(const ExistingObjects existing, find_related(key_reader({to}), survey.objects));
-  Undeleter undeleter(from, to, ended, options, survey.objects, sink);
+Result<UndeleteCounts> write_keys(const UndeleteSource& from, Client& to, LeaseStates& leases,
+                                  const UndeleteOptions& options, const Survey& survey,
+                                  const UndeleteSink& sink) {
+  Undeleter undeleter(from, to, leases, options, survey.objects, sink);
   UndeleteCounts& counts = undeleter.counts;
-  counts.notes = plan_objects(survey.objects, existing);
-  counts.refused = refused;
   counts.source_has_keys = survey.compared.a_has_keys;
   counts.revision = survey.compared.revision_b;
   const Result<> done = undeleter.run();
   counts.doomed |= counts.terminating + counts.ownerless > 0;
+  counts.blocked = options.dry_run && !counts.obstacles.empty();
   if (done) return counts;
   const std::uint64_t written = counts.restored + counts.overwritten;
   if (options.dry_run || written == 0) return Unexpected(done.error());
   return fail("stopped after restoring " + std::to_string(written) + " keys", done.error());
+}
+
+/// Makes a dry run that reports only its obstacles, and writes the keys if there are none.
+Result<UndeleteCounts> check_and_write_keys(const UndeleteSource& from, Client& to,
+                                            LeaseStates& leases, const UndeleteOptions& options,
+                                            const Survey& survey, const UndeleteSink& sink) {
+  UndeleteOptions dry = options;
+  dry.dry_run = true;
+  const auto report = [&](const UndeleteStep& step) {
+    if (is_obstacle(step.kind, step.key, options)) sink(step);
+  };
+  TRUSS_ASSIGN(UndeleteCounts checked, write_keys(from, to, leases, dry, survey, report));
+  if (!checked.blocked) return write_keys(from, to, leases, options, survey, sink);
+  checked.restored = checked.overwritten = checked.had_lease = checked.unreadable = 0;
+  return checked;
+}
+
+}  // namespace
+
+Result<UndeleteCounts> undelete(const UndeleteSource& from, client::Client& to,
+                                const UndeleteOptions& options, const UndeleteSink& sink) {
+  LeaseStates leases(from, to);
+  TRUSS_ASSIGN(Survey survey, survey_keys(from, to, leases, options));
+  if (survey.compared.a_has_keys) TRUSS_TRY(from.complete());
+  const bool refused = options.if_changed == IfChanged::kRefuse && survey.changed > 0;
+  if (refused && !options.dry_run) return refuse(from, to, leases, options, sink);
+  TRUSS_ASSIGN(const ExistingObjects existing, find_related(key_reader({to}), survey.objects));
+  std::vector<std::string> notes = plan_objects(survey.objects, existing);
+  const auto run = options.dry_run ? write_keys : check_and_write_keys;
+  TRUSS_ASSIGN(UndeleteCounts counts, run(from, to, leases, options, survey, sink));
+  counts.notes = std::move(notes);
+  counts.refused = refused;
+  return counts;
 }
 
 }  // namespace truss::snaptool
