@@ -80,6 +80,27 @@ bool append_to_log(raft::RawNode& node, raft::SnapshotMark end, std::vector<raft
   return node.basic_status().last_index > end.index;
 }
 
+/// If only a leader's heartbeat suggests the loss, that leader may belong to a replaced cluster.
+/// Only the operator can know that. Even a majority with the same doubt must not go on by itself,
+/// because outdated copies may list fewer voters than the cluster has.
+std::string no_leader_advice(const lost_data::State& state, const Config& config) {
+  std::string advice = "this member has lost data, and has found no leader to catch up with; ";
+  const LostData& loss = *state.loss_marker;
+  if (state.phase == lost_data::Phase::kUnknownLoss && loss.index != raft::Index()) {
+    advice += "if member " + id_text(loss.leader) +
+              " has the data from before this cluster was restored or recreated, nothing is lost: "
+              "stop that member, delete " +
+              config.dir().lost_data() +
+              ", and restart this member (see docs/guides/lost-writes.md); otherwise ";
+  }
+  return advice +
+         "start all other members. If half or more of the voters have lost data, they cannot elect "
+         "a leader: stop all members, start the one with the newest data once with "
+         "--force-new-cluster " +
+         cluster::kRevisionBumpFlags +
+         ", and add the others again (see docs/guides/disaster-recovery.md)";
+}
+
 }  // namespace
 
 LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History history)
@@ -267,14 +288,8 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Observati
           "cluster; `etcdctl member list` on that cluster shows this member's former ID",
           {{"from", id_text(message.from)}});
     case kAdvise:
-      return logger.error(
-          std::string("this member has lost data, and has found no leader to catch up with; start "
-                      "all other members. If half or more of the voters have lost data, they "
-                      "cannot elect a leader: stop all members, start the one with the newest data "
-                      "once with --force-new-cluster ") +
-              cluster::kRevisionBumpFlags +
-              ", and add the others again (see docs/guides/disaster-recovery.md)",
-          {{"applied-index", member_.status.applied.load()}});
+      return logger.error(no_leader_advice(state_, config),
+                          {{"applied-index", member_.status.applied.load()}});
     case kExitWiped:
       return process.fatal(lost_data_advice(config, member_.id));
     case kExitNotRestored:

@@ -253,6 +253,44 @@ TEST_CASE("stale member: a resumed leader does not stop the majority of a new cl
   }
 }
 
+TEST_CASE_FIXTURE(Replaced, "stale member: the advice revives a majority that believed it") {
+  cluster[cluster.leader()]->cluster().move_leader(stale_id, [](const Result<>&) {});
+  cluster.world.run_for(seconds(1));
+  put_keys(cluster, "old", 40);
+  REQUIRE(leads("c"));
+  cluster["c"].pause(true);
+  cluster.wire.isolate(PeerCluster::url("c"));
+  for (const std::string& name : majority) cluster.kill(name);
+  for (const std::string& name : majority) cluster.wipe(name);
+  start_majority();
+  put_keys(cluster, "new", 5);
+  for (const std::string& name : majority) cluster.kill(name);
+  for (const std::string& name : majority) REQUIRE(cluster.start(name));
+  cluster.wire.heal();
+  // Like etcd, the leader says nothing about its history.
+  cluster.wire.connects = [](const std::string&, const std::string& to, bool) {
+    return to != PeerCluster::url("c");
+  };
+  cluster["c"].pause(false);
+  REQUIRE(cluster.run_until([&] { return marker(cluster, "a") && marker(cluster, "b"); }));
+  cluster.kill("c");
+  cluster.world.run_for(seconds(15));
+  for (const std::string& name : majority) {
+    // Outdated copies would see the same, so the members must wait for the operator.
+    CHECK_FALSE(leads(name));
+    const std::string path = cluster.config(name).dir().lost_data();
+    CHECK(has_logged(cluster, name, "if member " + id_text(stale_id) + " has the data from"));
+    CHECK(has_logged(cluster, name, "delete " + path));
+    REQUIRE(cluster.disk(name).remove(path));
+  }
+  for (const std::string& name : majority) cluster.stop(name);
+  start_majority();
+  for (const std::string& name : majority) {
+    CHECK(cluster[name].get("new4") == "v");
+    CHECK(*cluster[name].put("after", "v"));
+  }
+}
+
 TEST_CASE("a restored member follows a leader of another origin that has a quorum without it") {
   PeerCluster cluster(3, snapshot_often);
   put_keys(cluster, "shared", 1);
