@@ -52,15 +52,17 @@ inline void corrupt_stored_value(FileSystem& disk, const std::string& key) {
 
 /// Members whose databases commit only at a clean stop, so that later entries are only in the WAL.
 struct WalCluster {
-  explicit WalCluster(std::size_t size = 3)
+  explicit WalCluster(std::size_t size = 3, bool restarts = true)
       : cluster(size,
                 [](Config& config) { config.backend_batch_interval = std::chrono::hours(1); }) {
     for (std::size_t i = 0; i < size; ++i) names.emplace_back(1, static_cast<char>('a' + i));
     for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
     put("a", "applied");
     cluster.settle();
-    for (const auto& name : names) cluster.stop(name);
-    start(names);
+    if (restarts) {
+      for (const auto& name : names) cluster.stop(name);
+      start(names);
+    }
     for (const auto& name : names) REQUIRE(cluster[name].run_until_ready());
     std::iter_swap(names.begin(), std::ranges::find(names, cluster.leader()));
   }

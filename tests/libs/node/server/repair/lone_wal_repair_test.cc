@@ -16,6 +16,11 @@ struct LoneMember : WalCluster {
   LoneMember() : WalCluster(1) {}
 };
 
+/// A member in its first run sends its log to a new member, even while its database hangs.
+struct FoundingMember : WalCluster {
+  FoundingMember() : WalCluster(1, false) {}
+};
+
 }  // namespace
 
 TEST_CASE_FIXTURE(LoneMember, "entries that the database covers are repaired without a peer") {
@@ -133,7 +138,7 @@ TEST_CASE_FIXTURE(LoneMember, "a repaired WAL that has all entries needs no snap
   check_serves("a", {"applied"});
 }
 
-TEST_CASE_FIXTURE(LoneMember,
+TEST_CASE_FIXTURE(FoundingMember,
                   "a first member with a corrupt WAL knows that its cluster has grown") {
   bool database_hangs = false;
   SUBCASE("from its database") {}
