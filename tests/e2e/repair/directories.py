@@ -66,8 +66,8 @@ class DataDir:
         return [page["id"] for page in boltctl("pages", self.db, "-o", "json").json_lines if page["type"] == "leaf" and page["bucket"] == "key"]
 
     def tear_tail(self):
-        """Appends the first half of a record, as a crash during a write does."""
-        overwrite(self.wal, self.used_bytes(), bytes.fromhex("500000000000008408021001"))
+        """Appends the start of a record, as a crash during a write does."""
+        overwrite(self.wal, self.used_bytes(), TORN_RECORD)
 
     def corrupt_entry(self, entry):
         overwrite(self.wal, self.offset_of(entry) + 40, b"\xff")

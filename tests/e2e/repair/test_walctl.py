@@ -47,7 +47,8 @@ def remember(old, member, *flags):
     """Gives `member` a copy of the old directory, with the membership of its own cluster and the old revisions."""
     old.copy(member.data)
     member.initial_state = "existing"
-    walctl("reset-members", "--initial-cluster", member.initial_cluster or f"{member.name}={member.peer_url}", "--keep-revisions", *flags, member.data)
+    members = member.initial_cluster or f"{member.name}={member.peer_url}"
+    walctl("reset-members", "--initial-cluster", members, "--keep-revisions", *flags, member.data)
     return member
 
 

@@ -27,7 +27,7 @@ def original(module_lab):
     put_numbered(first, range(60))
     first.stop()
     member = module_lab.member(TRUSS, *QUICK, start=False)
-    snapctl("restore", first.data, "--keep-revisions", *member.identity_flags)
+    snapctl("restore", first.data, *member.identity_flags)
     put_numbered(member.start(), range(60, 120))
     member.restart().stop()
     os.truncate(member.wal_files[0], 1 << 18)
@@ -71,7 +71,8 @@ def test_a_listing_omits_only_the_corrupt_records(data, command, flags):
     for value in b"value-010-", b"value-109-":
         flip_every_copy(data.db, value)
     result = boltctl(command, data.db, "key", *flags, code=4)
-    assert result.lines == intact[:10] + intact[11:109] + intact[110:] and result.err.count("checksum mismatch") == 2
+    # The restore has added one record between those two.
+    assert result.lines == intact[:10] + intact[11:110] + intact[111:] and result.err.count("checksum mismatch") == 2
 
 
 def test_a_dump_continues_after_a_lost_leaf_and_a_corrupt_root(data):
@@ -113,7 +114,7 @@ def test_an_incomplete_salvage_repairs_a_member_only_if_the_loss_is_accepted(lab
     repair, before = ["repair", data.path, "--backup", lab.dir / "salvaged.db"], data.db.read_bytes()
     for flags in [], ["--dry-run"]:
         error = walctl(*repair, *flags, code=5).err
-        assert f"compaction: {first} to {last};" in error and "--discard-lost" in error and data.db.read_bytes() == before
+        assert "salvage that has lost" in error and "--discard-lost" in error and data.db.read_bytes() == before
     data.db.unlink()
     assert walctl("fsck", data.path, "-o", "json", code=12).json["lostRanges"] == []
     accepted = walctl(*repair, "--discard-lost")

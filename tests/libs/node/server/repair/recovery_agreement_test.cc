@@ -152,6 +152,11 @@ TEST_CASE("walctl fsck predicts the start of the only member on 1,000 damaged di
     if (complete && knows_end) CHECK(*complete);
     if (complete == true) CHECK_FALSE(fsck.reports_loss());
     if (fsck.code == 0) CHECK(complete.has_value());
+    // A repair that needs no flag keeps every key, unless the member itself would start without.
+    if (!complete && !fsck.reports_loss()) {
+      const auto copy = disk->clone();
+      if (run_walctl(*copy, "repair").code == 0) CHECK(start_alone(*copy) == true);
+    }
     for (const std::string outcome : {"starts", "repairs", "refuses"}) {
       seen[outcome] += fsck.says(outcome) ? 1 : 0;
     }
@@ -165,6 +170,21 @@ TEST_CASE("walctl fsck predicts the start of the only member on 1,000 damaged di
   for (const std::string name : {"starts", "repairs", "refuses", "recover"}) {
     CHECK_MESSAGE(seen[name] >= 20, name);
   }
+}
+
+TEST_CASE("walctl and the only member both refuse a WAL that ends with a corrupt entry") {
+  const auto disk = lone_disk(false, true);
+  const std::string path =
+      join_path(kWalDir, wal::list_segments(*disk, kWalDir).value().back().file_name());
+  // This frame of 16 bytes holds an entry with a wrong CRC, and has no sector of zeros.
+  const std::string record("\x10\0\0\0\0\0\0\0\x08\x02\x10\x01\x1a\x0a??????????", 24);
+  overwrite_durably(*disk, path, record, wal::read_sync_record(*disk, kWalDir)->end.offset);
+  CHECK_FALSE(start_alone(*disk->clone()).has_value());
+  const Report fsck = run_walctl(*disk, "fsck");
+  CHECK_MESSAGE((fsck.says("refuses") && fsck.reports_loss()), fsck.text);
+  const auto before = fingerprint(*disk, "/data");
+  CHECK(run_walctl(*disk, "repair").code == 5);
+  CHECK(fingerprint(*disk, "/data") == before);
 }
 
 TEST_CASE("walctl fsck never advises replacing a member that recovers from its peers") {

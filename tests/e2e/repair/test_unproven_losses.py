@@ -1,0 +1,140 @@
+"""No tool succeeds without data that may have been acknowledged, even if the remaining files cannot prove the loss."""
+import os
+import shutil
+
+import pytest
+
+from e2e.repair.directories import PAGE, QUICK, TORN_RECORD, DataDir, put_keys
+from e2e.repair.next_commands import next_command
+from e2e.repair.test_no_false_alarm import flip_every_copy
+from harness import ETCD, TRUSS, boltctl, run, snapctl, walctl
+from harness.faults import SmallDisk, overwrite
+
+NEW_CLUSTER = "--initial-cluster=a=http://127.0.0.1:1"
+
+
+def test_a_compaction_does_not_hide_what_a_salvage_has_lost(lab):
+    member = lab.member(TRUSS, *QUICK)
+    for number in range(60):
+        member.put(f"/key/{number:02}", "." * 300)
+    member.call("kv/compaction", revision=member.revision(), physical=True)
+    member.put("/after")
+    member.stop()
+    data = DataDir(member.data)
+    intact = data.db.read_bytes()
+    data.db.unlink()
+    pages = [intact[at:at + PAGE] for at in range(0, len(intact), PAGE)]
+    corrupt = lab.write("corrupt.db", b"".join(bytes(PAGE) if b"/key/30" in page else page for page in pages))
+    boltctl("salvage", corrupt, "--to", salvaged := lab.dir / "salvaged.db", code=1)
+    snapctl("verify", salvaged)
+    boltctl("compact", salvaged, "--to", compacted := lab.dir / "compacted.db")
+    boltctl("salvage", salvaged, "--to", again := lab.dir / "again.db", code=None)
+    for backup in salvaged, compacted, again:
+        assert "--discard-lost" in walctl("repair", data.path, "--backup", backup, code=5).err and not data.db.exists()
+
+    boltctl("salvage", lab.write("intact.db", intact), "--to", complete := lab.dir / "complete.db")
+    walctl("repair", data.copy(lab.dir / "copy").path, "--backup", complete)
+
+    walctl("repair", data.path, "--backup", salvaged, "--discard-lost")
+    assert b"truss-incomplete" in salvaged.read_bytes() and b"truss-incomplete" not in data.db.read_bytes()
+    assert 40 < member.start().count() < 61
+
+
+def test_the_mark_of_a_salvage_does_not_pass_to_a_restored_member(lab):
+    source = lab.member(TRUSS, *QUICK)
+    put_keys(source, "key", 1, 5)
+    source.stop()
+    corrupt = lab.write("corrupt.db", source.db.read_bytes().replace(b"value 3", b"garbage"))
+    boltctl("salvage", corrupt, "--to", salvaged := lab.dir / "salvaged.db", code=1)
+    assert b"truss-incomplete" in salvaged.read_bytes()
+    member = lab.member(ETCD, *QUICK, start=False)
+    snapctl("restore", salvaged, *member.identity_flags)
+    shutil.copy(member.db, backup := lab.dir / "backup.db")
+    assert member.start().count() == 4
+    member.stop()
+    member.db.unlink()
+    walctl("repair", member.data, "--backup", backup)
+
+
+def test_boltctl_needs_the_wal_of_a_directory(lab):
+    wal = lab.dir / "wal"
+    member = lab.member(ETCD, *QUICK, f"--wal-dir={wal}")
+    member.put("key")
+    member.kill()
+    out = lab.dir / "out.db"
+    assert f"name {member.db}" in boltctl("compact", member.data, "--to", out, code=5).err and not out.exists()
+    assert f"name {member.db}" in boltctl("salvage", member.data, "--to", out, code=1).err
+    boltctl("compact", member.db, "--to", out, "--force")
+    boltctl("salvage", member.db, "--to", out, "--force")
+    boltctl("salvage", member.data, "--to", out, "--force", "--wal-dir", wal)
+
+
+@pytest.fixture(scope="module")
+def killed(module_lab):
+    """etcd with four keys. Its WAL ends with the entry of the last key, which no file shows as committed."""
+    member = module_lab.member(ETCD, *QUICK)
+    put_keys(member, "key", 1, 3)
+    member.stop()
+    old_db = member.db.read_bytes()
+    member.start().put("last", "acknowledged")
+    member.kill()
+    data = DataDir(member.data)
+    data.db.write_bytes(old_db)
+    records = [line.split() for line in walctl("dump", "--raw", data.path).lines]
+    last = max(number for number, record in enumerate(records) if record[2:3] == ["entry"])
+    for record in records[last + 1:last + 2]:
+        os.truncate(data.wal, int(record[1]))
+    os.truncate(data.wal, 1 << 18)
+    return data
+
+
+def test_a_corrupt_last_entry_is_given_up_only_on_request(lab, killed):
+    data = killed.copy(lab.dir / "data")
+    snapctl("cut", data.db, backup := lab.dir / "backup.db")
+    flip_every_copy(data.wal, b"acknowledged")
+    before = data.wal.read_bytes()
+    fsck = walctl("fsck", data.path, code=13)
+    assert "refuses to start" in fsck.out and next_command(fsck) == f"walctl repair --discard-lost {data.path}"
+    assert not boltctl("salvage", data.path, "--to", lab.dir / "salvaged.db", "-o", "json", code=1).json["whole"]
+    for command in ["repair"], ["repair", "--backup", backup], ["reset-members", NEW_CLUSTER]:
+        for flags in [], ["--dry-run"]:
+            assert "--discard-lost" in walctl(*command, *flags, data.path, code=5).output and data.wal.read_bytes() == before
+        copy = data.copy(lab.unique_path("copy"))
+        assert "may have been acknowledged" in walctl(*command, "--discard-lost", copy.path).err
+        assert copy.verdict() == "CLEAN" and snapctl("status", copy.path, "-o", "json").json["liveKeys"] == 3
+
+
+def test_a_torn_write_needs_no_flag(lab, killed):
+    data = killed.copy(lab.dir / "data")
+    overwrite(data.wal, data.used_bytes(), TORN_RECORD)
+    boltctl("salvage", data.path, "--to", lab.dir / "salvaged.db")
+    for command in ["repair"], ["reset-members", NEW_CLUSTER]:
+        copy = data.copy(lab.unique_path("copy"))
+        walctl(*command, copy.path)
+        assert snapctl("status", copy.path, "-o", "json").json["liveKeys"] == 4
+
+
+def test_a_corrupt_end_is_repaired_if_the_member_keeps_its_peers(lab):
+    cluster = lab.cluster(ETCD, ETCD, flags=QUICK)
+    cluster[0].put("key")
+    cluster.stop()
+    data = DataDir(cluster[0].data)
+    os.truncate(data.wal, 1 << 18)
+    overwrite(data.wal, data.used_bytes(), TORN_RECORD + b"\xff" * 1024)
+    assert "--discard-lost" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
+    walctl("repair", data.path)
+    assert data.verdict() == "CLEAN"
+
+
+@pytest.mark.isolated
+def test_a_dry_run_fails_on_a_read_only_file_system(lab, killed):
+    disk = SmallDisk(lab, lab.unique_path("disk"), 100)
+    data = killed.copy(disk.path / "data")
+    overwrite(data.wal, data.used_bytes(), TORN_RECORD)
+    commands = ["repair"], ["reset-members", NEW_CLUSTER]
+    for command in commands:
+        walctl(*command, "--dry-run", data.path)
+    run("mount", "-o", "remount,ro,bind", disk.path)
+    for command in commands:
+        for flags in [], ["--dry-run"]:
+            assert "Read-only file system" in walctl(*command, *flags, data.path, code=3).err
