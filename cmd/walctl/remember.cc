@@ -128,7 +128,7 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
       session.advise(options.dir, waltool::Finding::kResetRequested).add_to(error);
     return Unexpected(std::move(error));
   }
-  TRUSS_ASSIGN(const std::uint64_t bump, cluster::recovery_bump(options.revisions));
+  TRUSS_ASSIGN(const std::uint64_t bump, waltool::chosen_bump(options.revisions));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_TRY(session.check_stopped(where));
   TRUSS_ASSIGN(auto evidence, session.examine_for_edit(options.dir, console));
