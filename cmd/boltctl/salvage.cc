@@ -292,8 +292,9 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
     }));
     if (!arguments.out.in_place && salvaged.missing) TRUSS_TRY(seal(result.file()));
     if (!salvaged.may_lack_records()) return {};
-    return waltool::write_salvage_mark(
-        result.file(), waltool::SalvageMark{waltool::count_revisions(salvaged.missing->revisions)});
+    const std::uint64_t revisions =
+        salvaged.missing ? waltool::count_revisions(salvaged.missing->revisions) : 0;
+    return waltool::write_salvage_mark(result.file(), waltool::SalvageMark{revisions});
   };
   std::string left_out;
   if (arguments.out.dry_run) {

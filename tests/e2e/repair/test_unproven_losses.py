@@ -43,6 +43,7 @@ def test_a_compaction_does_not_hide_what_a_salvage_has_lost(lab):
 def test_the_mark_of_a_salvage_does_not_pass_to_a_restored_member(lab):
     source = lab.member(TRUSS, *QUICK)
     put_keys(source, "key", 1, 5)
+    source.put("large", "." * PAGE)  # The bucket then has its own page.
     source.stop()
     corrupt = lab.write("corrupt.db", source.db.read_bytes().replace(b"value 3", b"garbage"))
     boltctl("salvage", corrupt, "--to", salvaged := lab.dir / "salvaged.db", code=1)
@@ -50,10 +51,19 @@ def test_the_mark_of_a_salvage_does_not_pass_to_a_restored_member(lab):
     member = lab.member(ETCD, *QUICK, start=False)
     snapctl("restore", salvaged, *member.identity_flags)
     shutil.copy(member.db, backup := lab.dir / "backup.db")
-    assert member.start().count() == 4
+    assert member.start().count() == 5
     member.stop()
     member.db.unlink()
     walctl("repair", member.data, "--backup", backup)
+
+
+def test_a_salvage_that_has_lost_the_bucket_of_the_keys_is_marked(lab):
+    source = lab.member(TRUSS, *QUICK)
+    source.put("key", "small value")
+    source.stop()
+    corrupt = lab.write("corrupt.db", source.db.read_bytes().replace(b"small value", b"other value"))
+    boltctl("salvage", corrupt, "--to", salvaged := lab.dir / "salvaged.db", code=1)
+    assert b"truss-incomplete" in salvaged.read_bytes()
 
 
 def test_boltctl_needs_the_wal_of_a_directory(lab):

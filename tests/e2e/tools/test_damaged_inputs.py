@@ -122,6 +122,13 @@ def test_an_incomplete_salvage_repairs_a_member_only_if_the_loss_is_accepted(lab
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120 - (last - first + 1)
 
 
+def test_a_salvage_that_the_wal_has_completed_repairs_a_member_without_a_flag(lab, data):
+    zero_pages_with(data, b"value-090-")
+    boltctl("salvage", data.path, "--to", lab.dir / "salvaged.db", code=1)
+    walctl("repair", data.path, "--backup", lab.dir / "salvaged.db")
+    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120
+
+
 def test_an_incomplete_salvage_never_becomes_the_database_of_a_member_with_peers(lab):
     cluster = lab.cluster(TRUSS, TRUSS, flags=QUICK)
     member = cluster.leader()

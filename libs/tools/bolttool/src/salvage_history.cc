@@ -202,15 +202,15 @@ AffectedKeys Salvaged::affected_keys() const {
 }
 
 bool Salvaged::may_lack_records() const {
-  if (!missing || refilled.rebuilt) return false;
+  if (refilled.rebuilt) return false;
   const bool lost_pages =
       report.open_gaps > 0 || report.homeless || report.doubtful_pages || report.orphan_pairs > 0;
   // The WAL restores only the bucket `key`, whose remaining losses are among the missing revisions.
   const bool lost_elements =
       report.lost_elements > 0 && (!has_log || losses_of(report, {}).beyond_keys);
-  return lost_pages || lost_elements || !missing->revisions.empty() || has_older_loss ||
-         hash == SnapshotHash::kWrong || is_replay_in_doubt() || !refilled.affected_keys.empty() ||
-         refilled.keys_in_doubt > 0;
+  return lost_pages || lost_elements || (missing && !missing->revisions.empty()) ||
+         has_older_loss || hash == SnapshotHash::kWrong || is_replay_in_doubt() ||
+         !refilled.affected_keys.empty() || refilled.keys_in_doubt > 0;
 }
 
 Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& salvaged) {
