@@ -341,7 +341,8 @@ Holder add_restore_command(tool::Command& root, Session& session) {
           "--initial-cluster-token. Then "
           "start each member with its name, its directory and its peer URL. The directory is built "
           "under a temporary name, and renamed when "
-          "it is complete and synced to disk.")
+          "it is complete and synced to disk. If --all-members fails, it removes the directories "
+          "that it has finished.")
       .describe(
           "The revision is raised, and the earlier revisions are marked as compacted, so that "
           "clients such as Kubernetes reload their data. The IDs of the cluster and its members "

@@ -4,7 +4,8 @@ import types
 import pytest
 
 from e2e.repair.directories import QUICK
-from harness import ETCD, GatewayError, etcdctl, snapctl, truss
+from harness import BIN, ETCD, GatewayError, etcdctl, run, snapctl, truss
+from harness.faults import SmallDisk
 
 KINDS = [ETCD, truss("3.4")]
 each_kind = pytest.mark.parametrize("kind", KINDS, ids=lambda kind: f"to-{kind}")
@@ -91,6 +92,32 @@ def test_one_command_restores_all_members(lab, saved):
     for member in cluster:
         member.data = lab.dir / f"restored/{member.name}.etcd"
     assert [(member.revision(), all_keys(member)) for member in cluster.start()] == [(saved.revision + 10**9, saved.state[2])] * 3
+
+
+@pytest.mark.isolated
+def test_a_destination_that_is_full_or_read_only(lab):
+    member, file, disk = lab.member(KINDS[1], *QUICK), lab.dir / "backup.db", SmallDisk(lab, lab.dir / "small", 100)
+    snapctl("save", file, "--endpoints", member.endpoint)
+    target = disk.path / "restored"
+    command = "restore", file, "--all-members", "--data-dir", target, "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2"
+    failed = snapctl(*command, code=3)
+    assert "No space left" in failed.err and "0.tmp" not in failed.err and not failed.out and not list(target.iterdir())
+    run("mount", "-o", "remount,size=200m", disk.path)
+    snapctl(*command)
+    assert f"--data-dir {target}.new" in snapctl(*command, code=5).err
+    disk.fill()
+    piped = run("bash", "-c", f"cat {file} | {BIN}/snapctl status - --scratch {disk.path}", code=3)
+    assert "No space left" in piped.err and "truss-input" not in piped.err
+    run("mount", "-o", "remount,ro", disk.path)
+    for flag in "--data-dir", "--wal-dir":
+        assert "Read-only" in snapctl("restore", file, flag, disk.path / "new", "--dry-run", code=3).err
+
+
+def test_flags_that_cannot_turn_off_the_bump_are_rejected(saved):
+    for flag in "--bump-revision=0", "--mark-compacted=false":
+        assert "--keep-revisions" in snapctl("restore", saved.file, "--dry-run", flag, code=2).err
+        snapctl("restore", saved.file, "--dry-run", flag, "--keep-revisions")
+    snapctl("restore", saved.file, "--dry-run", "--bump-revision=1", "--mark-compacted")
 
 
 @pytest.mark.parametrize("wal", ["wal", "a/b/wal", "member/log", "./member/wal/"])

@@ -2,6 +2,7 @@
 
 #include "truss/cluster/recovery_rule.h"
 #include "truss/tool/command.h"
+#include "truss/tool/next.h"
 
 namespace truss::waltool {
 
@@ -26,7 +27,8 @@ inline void add_revision_options(tool::Command& command, cluster::RevisionFlags&
 /// for the values with which etcdutl keeps the revisions, because they would have no effect.
 inline Result<std::uint64_t> chosen_bump(const cluster::RevisionFlags& flags) {
   const bool no_bump = flags.bump == 0 && tool::was_given("--bump-revision");
-  const bool no_mark = !flags.mark_compacted && tool::was_given("--mark-compacted");
+  // was_given() ignores a flag that is set to false.
+  const bool no_mark = !flags.mark_compacted && !tool::with_typed({}, "--mark-compacted").empty();
   if (flags.keep || (!no_bump && !no_mark)) return cluster::recovery_bump(flags);
   return fail(Code::kInvalidArgument,
               std::string(no_bump ? "--bump-revision 0" : "--mark-compacted=false") +
