@@ -218,6 +218,18 @@ def test_a_prefix_never_reports_success_for_objects_that_are_deleted_again(shop)
     assert shop.member.items() == CONTENTS
 
 
+def test_one_object_that_would_be_deleted_again_stops_a_prefix_before_it_writes(shop):
+    revision = shop.mark(SERVICE)
+    shop.remove(POD, REPLICAS, SERVICE, TOY)
+    selectors = f"--rev={revision}", "--prefix=/registry/example.com/"
+    before = shop.member.items()
+    for prefix, line in ("/registry/pods/", f"ownerless {POD}"), ("/registry/services/", f"marked {SERVICE}"):
+        result = shop.undelete(*selectors, "--prefix", prefix, code=1)
+        assert line in result.out and "nothing was written" in result.err and shop.member.items() == before
+    shop.undelete(*selectors, "--prefix=/registry/pods/", "--prefix=/registry/replicasets/")
+    assert set(shop.member.items()) == {*before, POD, REPLICAS, TOY}
+
+
 def test_the_deletion_of_a_namespace_counts_as_one(shop):
     shop.delete()
     listed = shop.undelete("--prefix=/registry/", "-o", "json", code=5).json["deletions"]

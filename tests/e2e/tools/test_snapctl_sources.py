@@ -158,9 +158,12 @@ def test_undelete_restores_whatever_the_member_accepted(lab, kind):
     for number in range(9):
         member.put(f"app/{number}", "x" * 2000 * number)
     key = "app/" + "k" * 500
-    with pytest.raises(GatewayError):
-        for size in range(19_000, 20_000, 100):
-            member.put(key, "x" * size)
+    size = 19_000
+    for step in 100, 10, 1:  # Finds the largest value that the member accepts.
+        with pytest.raises(GatewayError):
+            while True:
+                member.put(key, "x" * (size + step))
+                size += step
     before = member.items()
     snapctl("save", file := lab.dir / "backup.db", "--endpoints", member.endpoint)
     delete(member, "app/")
@@ -168,12 +171,15 @@ def test_undelete_restores_whatever_the_member_accepted(lab, kind):
     undelete(member, "--prefix=app/", "--from", file, "--dry-run", "--unguarded")
     assert member.count() == 0
     assert "--unguarded" in undelete(member, "--prefix=app/", "--from", file, code=1).err
-    assert member.count() == 9
+    assert member.count() == 0
     undelete(member, "--prefix=app/", "--from", file, "--unguarded")
     assert member.items() == before
     delete(member, "app/")
     member.restart("--max-request-bytes=18000")
-    assert f"too-large {key}" in undelete(member, "--prefix=app/", "--from", file, "--unguarded", code=1).out
+    for flags in [], ["--unguarded"]:
+        result = undelete(member, "--prefix=app/", "--from", file, *flags, code=1)
+        assert f"too-large {key}" in result.out and "--unguarded" not in result.err and member.count() == 0
+    undelete(member, *(f"--only=app/{number}" for number in range(9)), "--from", file)
     assert member.count() == 9
 
 

@@ -3,7 +3,7 @@ import os
 
 import pytest
 
-from e2e.backup.archive import Archive, against_etcd, compact, transact
+from e2e.backup.archive import Archive, against_etcd, compact, transact, twin_of
 from e2e.manual.machines import compare
 from e2e.manual.pages import block
 from e2e.repair.directories import QUICK
@@ -28,6 +28,7 @@ def test_the_guide(member):
         result = run("bash", "-ec", block(name).text, env={"PATH": path, "ETCDCTL_ENDPOINTS": member.endpoint})
         compare(block(name), result.out + result.err, None)
     assert member.items() == {"/shop/color": "blue", "/shop/owner": "alice"}
+    assert "rev 6 delete /shop/owner" in snapctl("history", member.endpoint, "--prefix", "/shop/").out
     member.stop()
     assert "revision 6" in walctl("history", member.data, "/shop/owner").lines[1]
 
@@ -82,6 +83,40 @@ def test_a_key_gets_its_lease_back_or_stays_deleted(lab, kind):
     assert lease_of(member, "app/lock") is None
 
 
+@pytest.mark.parametrize("same_ids", [False, True])
+def test_a_lease_of_another_cluster_has_not_ended(lab, member, same_ids):
+    other = twin_of(lab, member) if same_ids else lab.member(TRUSS, *QUICK)
+    for each in member, other:
+        each.put("a-script", "the same")
+        each.put("identity", each.endpoint)
+    member.put("app/leased", lease=member.call("lease/grant", TTL=600)["ID"])
+    member.put("app/plain")
+    snapctl("save", file := lab.dir / "backup.db", "--endpoints", member.endpoint)
+    # The key's revision is in the other cluster's future, then in its history, and then compacted.
+    for step in lambda: None, lambda: other.put("x"), lambda: compact(other, other.put("x")):
+        step()
+        for source in [file], [member.endpoint, "--rev", member.revision()]:
+            result = undelete(other, "--prefix=app/", "--from", *source, code=5)
+            assert "app/leased" in result.err and "--only" in result.err and other.get("app/plain") is None
+    assert undelete(other, "--prefix=app/", "--only=app/leased", "--from", file, "-o", "json").json["restored"] == 2
+
+
+def test_a_lease_has_ended_in_a_cluster_that_had_it_before_a_compaction_or_a_restore(lab, member):
+    lease = member.call("lease/grant", TTL=600)["ID"]
+    member.put("app/leased", lease=lease)
+    member.put("app/plain")
+    snapctl("save", file := lab.dir / "backup.db", "--endpoints", member.endpoint)
+    restored = lab.member(TRUSS, *QUICK, start=False)
+    snapctl("restore", file, "--data-dir", restored.data)
+    for each in member, restored.start():
+        each.call("lease/revoke", ID=lease)
+        delete(each, "app/")
+    compact(member, member.put("other"))
+    for each in member, restored:
+        report = undelete(each, "--prefix=app/", "--from", file, "-o", "json").json
+        assert (report["restored"], report["leased"]) == (1, 1)
+
+
 def test_the_newest_state_of_an_archive_is_used_only_if_it_lacks_nothing(lab, member):
     archive = Archive(lab)
     revision = transact(member, {"app/a": "1", "app/b": "2", "other/c": "3"})
@@ -122,9 +157,8 @@ def test_a_lost_commit_stops_the_restore_unless_the_wal_has_it(lab, member):
     assert member.get("key") == "value"
 
 
-def test_a_dry_run_needs_the_permission_to_write(member):
-    transact(member, {"read/a": "", "write/a": "hidden-value"})
-    member.call("kv/deleterange", key=b"r", range_end=b"x")
+def restrict(member):
+    """Lets the user `app` read the keys under `r` and write those under `w`."""
     member.call("auth/role/add", name="app")
     for access, key, end in ("READ", b"r", b"s"), ("READWRITE", b"w", b"x"):
         member.call("auth/role/grant", name="app", perm={"permType": access, "key": key, "range_end": end})
@@ -132,6 +166,29 @@ def test_a_dry_run_needs_the_permission_to_write(member):
         member.call("auth/user/add", name=name, password="pw")
         member.call("auth/user/grant", user=name, role=name)
     member.call("auth/enable")
+
+
+def test_a_lease_that_the_user_may_not_use_is_found_before_any_write(member):
+    shared, own = (member.call("lease/grant", TTL=600)["ID"] for _ in range(2))
+    transact(member, {f"write/{number:02}": "" for number in range(70)} | {"read/a": ""})
+    for key, lease in ("other", shared), ("write/shared", shared), ("write/own", own):
+        member.put(key, lease=lease)
+    before = member.revision()
+    member.call("kv/deleterange", key=b"r", range_end=b"x")
+    restrict(member)
+    flags = "--user=app:pw", "--prefix=write/"
+    assert "cannot write read/a" in undelete(member, *flags, "--prefix=read/", "--rev", before, code=3).err
+    for more in [], ["--dry-run"]:
+        error = undelete(member, *flags, *more, code=5).err
+        assert "cannot restore write/shared, so nothing was written" in error and "--only" in error
+    report = undelete(member, *flags, "--only=write/shared", "-o", "json").json
+    assert (report["restored"], report["withoutLease"]) == (72, 1)
+
+
+def test_a_dry_run_needs_the_permission_to_write(member):
+    transact(member, {"read/a": "", "write/a": "hidden-value"})
+    member.call("kv/deleterange", key=b"r", range_end=b"x")
+    restrict(member)
     assert "permission denied" in undelete(member, "--user=app:pw", "read/a", "--dry-run", code=3).err
     for _ in range(2):
         assert "to restore: 1" in undelete(member, "--user=app:pw", "write/a", "--dry-run").out

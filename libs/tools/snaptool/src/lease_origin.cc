@@ -51,9 +51,10 @@ Result<bool> has_member(DbFile& file, std::uint64_t id) {
 }
 
 LeaseOrigin::LeaseOrigin(client::Client& cluster, KeyReader source, KeySet readable, bool same_ids)
-    : cluster_(cluster), source_(std::move(source)), readable_(std::move(readable)) {
-  if (same_ids) related_ = true;
-}
+    : cluster_(cluster),
+      source_(std::move(source)),
+      readable_(std::move(readable)),
+      same_ids_(same_ids) {}
 
 Result<bool> LeaseOrigin::cluster_had(const schema::KeyValueView& kv) {
   TRUSS_ASSIGN(const auto now, cluster_.range(kv.key, {}));
@@ -64,16 +65,16 @@ Result<bool> LeaseOrigin::cluster_had(const schema::KeyValueView& kv) {
   if (related_) return *related_;
   TRUSS_ASSIGN(const std::int64_t oldest,
                oldest_served_revision(cluster_, kv.key, kv.mod_revision, now.header.revision));
-  auto shared = shares_records(KeySet(), oldest);
-  if (!shared && shared.error().code == Code::kPermissionDenied)
-    shared = shares_records(readable_, oldest);
-  if (shared) related_ = *shared;
-  return shared;
+  auto related = is_related(KeySet(), oldest);
+  if (!related && related.error().code == Code::kPermissionDenied)
+    related = is_related(readable_, oldest);
+  if (related) related_ = *related;
+  return related;
 }
 
-// Unrelated clusters that one script has set up can share a record by chance. One revision with two
-// different values for a key proves that they are unrelated.
-Result<bool> LeaseOrigin::shares_records(const KeySet& keys, std::int64_t revision) {
+// Unrelated clusters that one script has set up can have the same IDs, and share a record by
+// chance. One revision with two different values for a key proves that they are unrelated.
+Result<bool> LeaseOrigin::is_related(const KeySet& keys, std::int64_t revision) {
   constexpr int kMaxCompared = 1000;
   TRUSS_ASSIGN(const auto cluster_keys, live_keys({cluster_}, keys, revision));
   TRUSS_ASSIGN(const auto source_keys, source_(keys, 0, Fields::kAll));
@@ -91,7 +92,7 @@ Result<bool> LeaseOrigin::shares_records(const KeySet& keys, std::int64_t revisi
       TRUSS_ASSIGN(b, source_keys->next());
     }
   }
-  return shared > 0;
+  return shared > 0 || same_ids_;
 }
 
 }  // namespace truss::snaptool

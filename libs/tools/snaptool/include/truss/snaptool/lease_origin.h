@@ -22,17 +22,19 @@ class LeaseOrigin {
   /// `same_ids` says that the source has the IDs of `cluster`. The user may read `readable`.
   LeaseOrigin(client::Client& cluster, KeyReader source, KeySet readable, bool same_ids);
 
-  /// The cluster's history decides, if it reaches back to the key. Otherwise, the cluster must have
-  /// the source's IDs, or share records with the source, as it does after a restore.
+  /// The cluster's history decides, if it reaches back to the key. Otherwise, no record of the
+  /// cluster may contradict the source, and the cluster must have the source's IDs or share a
+  /// record with it, as it does after a restore.
   /// *Errors:* those of the cluster and of the source.
   Result<bool> cluster_had(const schema::KeyValueView& kv);
 
  private:
-  Result<bool> shares_records(const KeySet& keys, std::int64_t revision);
+  Result<bool> is_related(const KeySet& keys, std::int64_t revision);
 
   client::Client& cluster_;
   KeyReader source_;
   KeySet readable_;
+  bool same_ids_;
   std::optional<bool> related_;
 };
 
