@@ -263,7 +263,8 @@ TEST_CASE_FIXTURE(Replaced, "stale member: the advice revives a majority that be
   for (const std::string& name : majority) cluster.kill(name);
   for (const std::string& name : majority) cluster.wipe(name);
   start_majority();
-  put_keys(cluster, "new", 5);
+  REQUIRE(*cluster["a"].put("new", "v"));
+  cluster.world.run_for(seconds(1));
   for (const std::string& name : majority) cluster.kill(name);
   for (const std::string& name : majority) REQUIRE(cluster.start(name));
   cluster.wire.heal();
@@ -286,7 +287,7 @@ TEST_CASE_FIXTURE(Replaced, "stale member: the advice revives a majority that be
   for (const std::string& name : majority) cluster.stop(name);
   start_majority();
   for (const std::string& name : majority) {
-    CHECK(cluster[name].get("new4") == "v");
+    CHECK(cluster[name].get("new") == "v");
     CHECK(*cluster[name].put("after", "v"));
   }
 }
