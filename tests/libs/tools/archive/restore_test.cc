@@ -252,9 +252,13 @@ TEST_CASE("an older archive needs the flag between the two polls around a change
     CHECK(fails(small.dry_run(point), Code::kFailedPrecondition, "is --rev 3"));
     CHECK(small.dry_run(point, true));
   }
+  SUBCASE("the next base shows that authentication was enabled") { small.auth_enabled = true; }
+  SUBCASE("the next base shows that it was still disabled") {}
+  small.take_base_backup();
+  put();
   overwrite(small.path({1, 10}), "corrupt");
   CHECK(small.dry_run({.revision = 2}) == 2);
-  CHECK(fails(small.dry_run({.revision = 4}), Code::kFailedPrecondition, "is --rev 3"));
+  CHECK(small.dry_run({.revision = 4}).has_value() == !small.auth_enabled);
 }
 
 TEST_CASE("a change of authentication just before a base is in that base") {

@@ -91,6 +91,7 @@ std::unique_ptr<bolt::DB> SmallArchive::database() {
     REQUIRE(tx.bucket("key").value()->put(record.first, record.second));
   REQUIRE(
       tx.bucket("auth").value()->put(schema::kAuthRevisionKey, schema::encode_u64(auth_revision)));
+  if (auth_enabled) REQUIRE(tx.bucket("auth").value()->put(schema::kAuthEnabledKey, "\1"));
   REQUIRE(tx.commit());
   return db;
 }

@@ -64,6 +64,7 @@ class SmallArchive {
   std::unique_ptr<Store> store;
   SegmentWriter writer;
   std::string warnings;
+  bool auth_enabled = false;        ///< In database().
   std::uint64_t auth_revision = 1;  ///< The one in database().
 
  private:

@@ -15,14 +15,17 @@ namespace {
 /// Reads the bucket `auth`, which is near the start of a base backup, and then stops.
 class AuthStatusReader final : public BaseBackupVisitor {
  public:
-  /// Returns the digest with which ObjectHeader::access begins for the settings in `base_backup`.
-  /// If they cannot be read, no segment has that digest.
-  static std::string digest(const Archive& archive, const ObjectId& base_backup) {
+  static AuthStatusReader read(const Archive& archive, const ObjectId& base_backup) {
     AuthStatusReader reader;
     (void)read_base_backup(*archive.store, archive.keys, base_backup, reader);
-    return short_digest({},
-                        reader.passed_ ? auth_status_text(reader.enabled_, reader.revision_) : "");
+    return reader;
   }
+  /// Returns the digest with which ObjectHeader::access begins for these settings. If they could
+  /// not be read, no segment has that digest.
+  std::string digest() const {
+    return short_digest({}, passed_ ? auth_status_text(enabled_, revision_) : "");
+  }
+  bool known_disabled() const { return passed_ && !enabled_; }
 
   Result<> on_bucket(ByteView name) override {
     passed_ = name > schema::bucket_name(schema::BucketId::kAuth);
@@ -119,7 +122,7 @@ class PlanBuilder final : public SegmentVisitor {
     // They do not count for a timeline's first segment, whose base backup may have been rewound.
     if (later.id == ObjectId{base_backup.id.timeline, 1}) return false;
     if (snapshot_access_.empty())
-      snapshot_access_ = AuthStatusReader::digest(plan_.archive, base_backup.id);
+      snapshot_access_ = AuthStatusReader::read(plan_.archive, base_backup.id).digest();
     return later.access.starts_with(snapshot_access_);
   }
 
@@ -134,8 +137,24 @@ class PlanBuilder final : public SegmentVisitor {
   Result<> compare_next_access() {
     if (access_until_ || plan_.moment.revision <= confirmed_) return {};
     TRUSS_ASSIGN(const auto next, next_access_read(plan_.archive, holder_, plan_.moment.revision));
-    if (next && !base_has(*next)) access_until_ = confirmed_;
+    if (!next || base_has(*next)) return {};
+    // Releases before 0.10 left a minute between reads. It stays restorable if no key was
+    // protected.
+    if (holder_.access_revision != 0 || !is_disabled_until(*next)) access_until_ = confirmed_;
     return {};
+  }
+
+  /// Returns whether authentication is disabled both in the plan's base backup and in the first one
+  /// that has the settings of `later`.
+  bool is_disabled_until(const ObjectHeader& later) const {
+    const auto disabled = [&](const Span& span) {
+      return AuthStatusReader::read(plan_.archive, span.base_backup.id).known_disabled();
+    };
+    for (const Span& span : plan_.archive.catalog.spans) {
+      if (span.base_backup.id > holder_.id && span.base_backup.access == later.access)
+        return disabled(plan_.span) && disabled(span);
+    }
+    return false;
   }
 
   std::string why_auth_is_outdated() const {
