@@ -2,8 +2,9 @@
 import pytest
 
 from e2e.backup import s3
-from e2e.backup.archive import against_etcd, freeze, new_member
-from harness import GatewayError, MutualTls, b64, etcd, truss, wait_for
+from e2e.backup.archive import against_etcd, new_member
+from e2e.backup.relay import RequestHolder
+from harness import TRUSS, GatewayError, MutualTls, b64, etcd, truss, wait_for
 
 LOGIN = "--user=root:secret"
 
@@ -53,35 +54,44 @@ def test_keys_after_auth_enable_need_the_next_base(member, bucket, bucket_archiv
     assert member.get("secret") == "1"
 
 
-def test_a_cluster_that_dies_before_the_settings_are_read_leaks_no_key(member, archive):
-    add_root(member)
-    member.put("public", "1")
-    archiver = archive.follow(member, LOGIN)
-    freeze(archiver)
-    enable(member)
-    member.put("secret", "1")
-    member.kill()
-    archiver.resume()
-    archiver.wait_for_log("retrying")
-    assert list(archive.records()) == [b64("public")]
-
-
-def test_confirmed_keys_are_stored_when_the_cluster_dies(member, archive):
+def put_unconfirmed(lab, member, archive, **fields):
+    """Writes a key that an archiver receives, and holds its later requests. Returns the archiver, the relay and the revision."""
     member.put("first", "1")
-    archiver = archive.spawn([member], every="1h")
+    relay = RequestHolder(member.endpoint, b"unconfirmed")
+    lab.defer(relay.close)
+    archiver = archive.spawn([relay.address], every="1h")
     archiver.wait_for_log("stored .*base")
+    revision = member.put("last", "unconfirmed", **fields)
+    wait_for(relay.held.is_set, "the archiver's next request")
+    return archiver, relay, revision
 
-    def raft_index():
-        return int(member.call("maintenance/status")["raftIndex"])
 
-    def put_and_wait_for_auth_status(key):
-        before, revision = raft_index(), member.put(key, "1")
-        wait_for(lambda: raft_index() >= before + 2, "the archiver to read the authentication settings")
-        return revision
-    confirmed = put_and_wait_for_auth_status("confirmed")
-    put_and_wait_for_auth_status("last")  # The response may die with the member.
+@pytest.mark.parametrize("changed", [False, True], ids=["unchanged", "changed"])
+def test_the_last_keys_of_a_dead_cluster_are_restored_unless_a_change_shows(lab, member, archive, changed):
+    lease = int(member.call("lease/grant", TTL=600)["ID"])
+    archiver, relay, last = put_unconfirmed(lab, member, archive, lease=0 if changed else lease)
+    if changed:
+        add_root(member)
     member.kill()
-    archive.wait_status(lambda status: status["revision"] >= confirmed, "the confirmed key to be stored")
+    archive.reaches(last)
+    assert b64("last") in archive.records()
+    dry_run(archive)
+    relay.released.set()
+    member.start()
+    archive.finish(archiver)
+    assert ("--allow-outdated-auth" in dry_run(archive, "--rev", last, "--timeline=1", code=5 if changed else 0).err) == changed
+    dry_run(archive, "--rev", last - 1, "--timeline=1")
+
+
+def test_keys_before_an_authentication_error_need_the_flag(lab, member, archive):
+    add_root(member)
+    _, relay, last = put_unconfirmed(lab, member, archive)
+    enable(member)
+    relay.released.set()
+    archive.reaches(last)
+    assert "--allow-outdated-auth" in dry_run(archive, "--rev", last, code=5).err
+    dry_run(archive, "--rev", last, "--allow-outdated-auth")
+    dry_run(archive, "--rev", last - 1)
 
 
 @against_etcd()
@@ -100,6 +110,7 @@ def test_a_new_timeline_does_not_give_missed_keys_later_settings(member, archive
     dry_run(archive, *decrypt)
 
 
+@pytest.mark.parametrize("kind", [TRUSS, truss("3.5"), pytest.param(etcd("3.5"), marks=pytest.mark.long)], ids=str)
 def test_a_new_password_is_restored(member, archive):
     add_root(member)
     enable(member)
@@ -111,6 +122,14 @@ def test_a_new_password_is_restored(member, archive):
     archive.replace(member, archive.address)
     with pytest.raises(GatewayError, match="authentication failed"):
         member.call("auth/authenticate", name="app", password="old")
+
+
+def test_auth_status_is_not_sent_to_a_cluster_with_a_member_of_3_4(lab, archive):
+    new, old = lab.cluster(truss("3.5"), etcd("3.4"))
+    archiver = archive.follow(new)
+    new.put("a", "1")
+    archive.finish(archiver)
+    assert old.get("a") == "1"
 
 
 @pytest.mark.parametrize("kind", [truss("3.4"), etcd("3.4")], ids=str)

@@ -202,6 +202,17 @@ def test_a_writer_and_its_standby_exit_if_the_archive_vanishes(lab, member, arch
     assert (len(archive.reasons()), archive.records()) == (1, records(member))
 
 
+@pytest.mark.parametrize("vanished", [False, True], ids=["present", "vanished"])
+def test_a_stop_fails_if_the_archive_has_vanished(lab, member, archive, vanished):
+    member.put("a", "1")
+    archiver = archive.spawn([member], every="1h")
+    archiver.wait_for_log("stored .*base")
+    if vanished:
+        archive.address.rename(lab.dir / "unmounted")
+    member.put("b", "1")
+    assert (archiver.stop(), "has vanished" in archiver.log) == ((4, True) if vanished else (0, False))
+
+
 @pytest.mark.parametrize("loss", ["emptied", "deleted"])
 def test_an_archiver_exits_if_its_bucket_vanishes(member, bucket, bucket_archive, loss):
     archiver = bucket_archive.follow(member)
