@@ -72,8 +72,9 @@ def test_the_last_keys_of_a_dead_cluster_are_restored_unless_a_change_shows(lab,
     archiver, relay, last = put_unconfirmed(lab, member, archive, lease=0 if changed else lease)
     if changed:
         add_root(member)
+        member.put("in the next base", "1")
     member.kill()
-    archive.reaches(last)
+    archive.wait_status(lambda status: status["revision"] >= last, "the last key to be stored", archiver)
     assert b64("last") in archive.records()
     dry_run(archive)
     relay.released.set()
