@@ -124,7 +124,9 @@ def test_an_incomplete_salvage_repairs_a_member_only_if_the_loss_is_accepted(lab
 
 def test_a_salvage_that_the_wal_has_completed_repairs_a_member_without_a_flag(lab, data):
     zero_pages_with(data, b"value-090-")
-    boltctl("salvage", data.path, "--to", lab.dir / "salvaged.db", code=1)
+    # Whether an older copy of the page exists depends on the timing of commits, and its records would be in doubt.
+    report = boltctl("salvage", data.path, "--no-stale", "--to", lab.dir / "salvaged.db", "-o", "json", code=1).json
+    assert (report["affectedKeys"], report["affectedKeysReason"]) == ([], "")
     walctl("repair", data.path, "--backup", lab.dir / "salvaged.db")
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120
 
