@@ -81,7 +81,7 @@ CASES = {
 COPYING_CASES = {
     "empty-only-segment": Case("full", lambda d, _: d.wal.write_bytes(b""), "UNKNOWN", "no METADATA record is readable"),
     "empty-newest-segment": Case("segmented", lambda d, _: d.wal.write_bytes(b""), "UNKNOWN", "header of the last WAL segment is missing"),
-    "bytes-inserted-in-wal": Case("full", lambda d, _: edit(d.wal, lambda rest: b"xyz" + rest, 5000), "COVERED"),
+    "bytes-inserted-in-wal": Case("full", lambda d, _: edit(d.wal, lambda rest: b"xyz" + rest, d.offset_of(60) + 40), "UNKNOWN", "no crash explains"),
     # The metadata record is spared, because its random IDs contain a newline only by chance.
     "wal-copied-as-text": Case("full", lambda d, _: edit(d.wal, lambda rest: re.sub(rb"\r*\n", b"\r\n", rest) + b"\r", d.offset_of(1)), "COVERED"),
     "swapped-segments": Case("segmented", swap_segments, "SAFE-TRIM"),

@@ -102,6 +102,7 @@ def test_a_page_that_the_wal_restores_is_not_reported_as_lost(lab, data):
     salvage = boltctl("salvage", data.path, "--to", lab.dir / "salvaged.db", "-o", "json", code=1)
     assert salvage.json["missingRevisions"] == [] and salvage.json["openGaps"] == 0 and "not recovered" not in salvage.out
     assert "revisions missing" not in walctl("repair", data.path, "--backup", lab.dir / "salvaged.db").err
+    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120
 
 
 def test_an_incomplete_salvage_repairs_a_member_only_if_the_loss_is_accepted(lab, data):
@@ -120,15 +121,6 @@ def test_an_incomplete_salvage_repairs_a_member_only_if_the_loss_is_accepted(lab
     accepted = walctl(*repair, "--discard-lost")
     assert f"gives up: {last - first + 1})" in accepted.err and type_in(lab, next_command(accepted)).code == 0
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120 - (last - first + 1)
-
-
-def test_a_salvage_that_the_wal_has_completed_repairs_a_member_without_a_flag(lab, data):
-    zero_pages_with(data, b"value-090-")
-    # Whether an older copy of the page exists depends on the timing of commits, and its records would be in doubt.
-    report = boltctl("salvage", data.path, "--no-stale", "--to", lab.dir / "salvaged.db", "-o", "json", code=1).json
-    assert (report["affectedKeys"], report["affectedKeysReason"]) == ([], "")
-    walctl("repair", data.path, "--backup", lab.dir / "salvaged.db")
-    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 120
 
 
 def test_an_incomplete_salvage_never_becomes_the_database_of_a_member_with_peers(lab):

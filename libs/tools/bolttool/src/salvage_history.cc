@@ -204,10 +204,10 @@ AffectedKeys Salvaged::affected_keys() const {
 bool Salvaged::may_lack_records() const {
   if (refilled.rebuilt) return false;
   const bool lost_pages =
-      report.open_gaps > 0 || report.homeless || report.doubtful_pages || report.orphan_pairs > 0;
+      report.open_gaps > 0 || report.homeless || report.doubtful_pages || report.conflicts > 0;
   // The WAL restores only the bucket `key`, whose remaining losses are among the missing revisions.
-  const bool lost_elements =
-      report.lost_elements > 0 && (!has_log || losses_of(report, {}).beyond_keys);
+  const bool is_checked = has_log && refilled.why_not.empty() && !losses_of(report, {}).beyond_keys;
+  const bool lost_elements = !is_checked && (report.lost_elements > 0 || report.orphan_pairs > 0);
   return lost_pages || lost_elements || (missing && !missing->revisions.empty()) ||
          has_older_loss || hash == SnapshotHash::kWrong || is_replay_in_doubt() ||
          !refilled.affected_keys.empty() || refilled.keys_in_doubt > 0;
