@@ -61,4 +61,6 @@ class TestDivergentMember(Scenario):
         self.wrong.wipe()
         for member in self.majority:
             member.launch()
+        for member in self.majority:
+            member.wait_serving()
         assert self.wrong.start("--rejoin").get("owner") == "right"
