@@ -103,7 +103,7 @@ TEST_CASE("tail: undecided entries that a snapshot from the leader has replaced 
 TEST_CASE("tail: a torn last write is no problem, but a corrupt last record is") {
   Evidence e = killed_member(3);
   e.segments.emplace_back().records = 20;
-  e.faults.emplace_back().kind = FaultKind::kTornTail;
+  e.faults.push_back({.kind = FaultKind::kTornTail, .begin = 4096, .end = 4200});
   CHECK(plan_tail(e).last == Index(20));
   CHECK(plan_tail(e).problem.empty());
   e.faults.back().kind = FaultKind::kBitFlip;
