@@ -74,22 +74,20 @@ def test_a_replaced_write_stays_uncommitted(lab, replacements):
     wal.write_bytes(segment.replace(b"elected", b"dlected", 1))
     assert walctl("fsck", member.data, code=12).lines[0] == f"LOST {last + 1}..{last + 1}"
     walctl("repair", member.data, code=5)
-    snapctl("cut", member.data, lab.dir / "cut.db")
+    snapctl("cut", member.data, lab.dir / "cut.db", code=4)
     boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1)
-    for name in "cut.db", "salvaged.db":
-        contents = (lab.dir / name).read_bytes()
-        assert b"key3" in contents and b"deposed" not in contents
+    contents = (lab.dir / "salvaged.db").read_bytes()
+    assert b"key3" in contents and b"deposed" not in contents and not (lab.dir / "cut.db").exists()
 
 
 def test_the_successors_of_a_replaced_write_stay_uncommitted(lab):
     member, wal, segment, _ = deposed_leader(lab, 1)
     apply_to_database(lab, member, segment)
     wal.write_bytes(segment.replace(b"elected", b"dlected", 1))
-    snapctl("cut", member.data, lab.dir / "cut.db")
+    snapctl("cut", member.data, lab.dir / "cut.db", code=4)
     boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=None)
-    for name in "cut.db", "salvaged.db":
-        contents = (lab.dir / name).read_bytes()
-        assert b"elected" in contents and b"deposed" not in contents, name
+    contents = (lab.dir / "salvaged.db").read_bytes()
+    assert b"elected" in contents and b"deposed" not in contents and not (lab.dir / "cut.db").exists()
     walctl("repair", member.data, code=5)
 
 
@@ -108,8 +106,7 @@ def test_the_term_in_the_database_shows_a_replacement_whose_commit_is_not_in_the
     conflict = f"entry {last + 1} has term {term} in the database but term {term - 1} in the WAL"
     assert conflict in walctl("fsck", member.data, code=13).out
     walctl("repair", member.data, code=5)
-    snapctl("cut", member.data, lab.dir / "cut.db")
-    assert b"deposed" not in (lab.dir / "cut.db").read_bytes()
+    assert conflict in snapctl("cut", member.data, lab.dir / "cut.db", code=4).err and not (lab.dir / "cut.db").exists()
     assert conflict in boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1).out
 
 

@@ -300,7 +300,7 @@ def test_a_salvage_says_that_it_has_not_found_the_wal(lab):
     member = lab.member(ETCD, *QUICK, f"--wal-dir={lab.dir / 'wal'}")
     member.put("key", "value")
     member.stop()
-    assert "--wal-dir" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "-o", "json").json["affectedKeysReason"]
+    assert "--wal-dir" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "-o", "json", code=1).json["affectedKeysReason"]
 
 
 @pytest.mark.parametrize("kind", [TRUSS, ETCD])
