@@ -137,7 +137,7 @@ complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l only -x -d 'sel
 complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l namespace -x -d 'select a Kubernetes namespace and its objects; can be repeated'
 complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l from -r -F -d 'snapshot, database file, data directory, backup archive or endpoint to read the keys from (default: the history of the cluster that receives them)'
 complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l endpoints -x -d 'comma-separated endpoints of the cluster to write the keys to'
-complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l deleted-at -x -d 'undo only the deletion at this revision, as `walctl log` and `history` print it, or those at FIRST..LAST, inclusive'
+complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l deleted-at -x -d 'undo only the deletion at this revision, as `snapctl history` prints it, or those at FIRST..LAST, inclusive'
 complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l rev -x -d 'restore the values that the keys had at this revision; 0 means the newest revision in a backup, or the one before each deletion in a cluster\'s history'
 complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l at -x -d 'use the backup archive\'s state at this time, such as 2026-03-17T14:05:00Z, \'2026-03-17 14:05\' (local time) or \'10m ago\''
 complete -c snapctl -n '__fish_seen_subcommand_from undelete' -l if-changed -x -a 'refuse skip overwrite' -d 'what to do if a key exists in the cluster with a different value than in the source; `refuse` writes no keys at all (default: refuse, or skip with --namespace)'

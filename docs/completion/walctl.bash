@@ -63,7 +63,7 @@ _walctl() {
   'walctl survey') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help --help-all' -- "$word")) ;;
   'walctl reset-members') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --initial-cluster --name --initial-cluster-token --keep-revisions --bump-revision --mark-compacted --v2-deprecation --undo --dry-run --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --initial-cluster --name --initial-cluster-token --keep-revisions --bump-revision --mark-compacted --v2-deprecation --discard-lost --undo --dry-run --help --help-all' -- "$word")) ;;
   'walctl migrate') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --target-version --force --dry-run --help --help-all' -- "$word")) ;;
   esac
