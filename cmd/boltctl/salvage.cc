@@ -334,7 +334,11 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
            "for example by an unreadable entry, that key may exist again\n";
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
-  const bool in_doubt = !left_out.empty() || mismatch || salvaged.refilled.keys_in_doubt > 0;
+  // Naming the database file accepts that a WAL which was not found is left out.
+  const bool is_alone =
+      !salvaged.has_log && !session.files.stat(arguments.file).value_or(FileInfo()).directory;
+  const bool in_doubt =
+      (!left_out.empty() && !is_alone) || mismatch || salvaged.refilled.keys_in_doubt > 0;
   return salvaged.intact() && !in_doubt ? tool::kFine : tool::kFoundWrong;
 }
 

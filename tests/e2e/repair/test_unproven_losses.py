@@ -66,6 +66,15 @@ def test_a_salvage_that_has_lost_the_bucket_of_the_keys_is_marked(lab):
     assert b"truss-incomplete" in salvaged.read_bytes()
 
 
+def test_salvage_reads_a_named_database_without_its_wal(lab):
+    member = lab.member(TRUSS)
+    member.put("key")
+    member.stop()
+    (member.data / "member/wal").rename(lab.dir / "elsewhere")
+    boltctl("salvage", member.data, "--to", lab.dir / "refused.db", code=1)
+    boltctl("salvage", member.db, "--to", lab.dir / "alone.db")
+
+
 def test_boltctl_needs_the_wal_of_a_directory(lab):
     wal = lab.dir / "wal"
     member = lab.member(ETCD, *QUICK, f"--wal-dir={wal}")
