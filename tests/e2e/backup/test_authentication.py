@@ -66,6 +66,20 @@ def put_unconfirmed(lab, member, archive, **fields):
     return archiver, relay, revision
 
 
+def test_the_first_key_of_an_empty_cluster_is_archived_if_the_cluster_dies(lab, archive):
+    member = new_member(lab, TRUSS)
+    archiver = archive.spawn([member], every="1h")
+    archiver.wait_for_log("stored .*base")
+    revision = member.put("first", "1")
+    wait_for(lambda: member.log.count("successfully sent database snapshot") >= 2, "the archiver to check the key space")
+    index = int(member.call("maintenance/status")["raftIndex"])
+    # The next read of the settings is an entry, and shows that the check has ended.
+    wait_for(lambda: (last := member.put("next", "1")) and int(member.call("maintenance/status")["raftIndex"]) - index > last - revision,
+             "the archiver to read the settings")
+    member.kill()
+    archive.wait_status(lambda status: status["revision"] >= revision, "the last segment")
+
+
 @pytest.mark.parametrize("changed", [False, True], ids=["unchanged", "changed"])
 def test_the_last_keys_of_a_dead_cluster_are_restored_unless_a_change_shows(lab, member, archive, changed):
     lease = int(member.call("lease/grant", TTL=600)["ID"])

@@ -133,6 +133,7 @@ Result<> Follower::follow() {
       feed_.wait(timeout);
     }
     TRUSS_TRY(take_changes(context_.now() + probe_interval_ / 4));
+    if (writer_.header().revision > writer_.last().revision) TRUSS_TRY(check_key_space());
     TRUSS_TRY(check_access());
   }
   fetch_.before_stop(kTimeoutAtStop);
@@ -341,16 +342,21 @@ void Follower::record_access(const Source::Access& access) {
     stored = digest + random_bytes(kShortDigestBytes);
 }
 
+/// A proxy with --namespace hides keys, which this detects. An empty cluster cannot be checked, so
+/// its first change triggers the check. No revision can be stored before.
+Result<> Follower::check_key_space() {
+  if (stream_.key_space_checked) return {};
+  TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, source_));
+  TRUSS_TRY(snapshot->check_key_space(source_));
+  stream_.key_space_checked = true;
+  return {};
+}
+
 Result<> Follower::verify_and_store() {
   TRUSS_TRY(confirm_access());
-  // A proxy with --namespace hides keys, which check_key_space() detects. An empty cluster cannot
-  // be checked, so its first change triggers the check, even if only a barrier reveals it.
-  if (!stream_.key_space_checked &&
-      (writer_.header().revision > writer_.last().revision || !barriers_.empty())) {
-    TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, source_));
-    TRUSS_TRY(snapshot->check_key_space(source_));
-    stream_.key_space_checked = true;
-  }
+  // A barrier reveals a change that a proxy has hidden from the watch.
+  if (writer_.header().revision > writer_.last().revision || !barriers_.empty())
+    TRUSS_TRY(check_key_space());
   TRUSS_TRY(stream_.continuity.run(source_));
   TRUSS_TRY(check_observed());
   return store_segment();

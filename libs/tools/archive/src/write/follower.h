@@ -65,6 +65,7 @@ class Follower {
   Result<> check_access();
   Result<> confirm_access();
   void record_access(const Source::Access& access);
+  Result<> check_key_space();
   Result<> verify_and_store();
   Result<> store_segment();
 
