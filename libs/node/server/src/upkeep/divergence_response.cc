@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/cluster/revision_bump.h"
 #include "truss/recovery/peer_poll.h"
 #include "upkeep/corrupt_alarm.h"
 
@@ -47,9 +48,12 @@ void DivergenceResponse::raise_alarm(std::int64_t revision) {
   const std::vector<AlarmMember> alarms = maintenance_.alarms();
   if (std::ranges::count(alarms, AlarmType::kCorrupt, &AlarmMember::alarm) > 0) return;
   member_.logger().error(
-      "the voters have different data, and no majority is identical; raising the CORRUPT alarm; "
-      "stop all members, start the one to keep with --force-new-cluster, disarm the alarm, and add "
-      "the others again with empty data directories (see docs/guides/troubleshooting.md)",
+      std::string(
+          "the voters have different data, and no majority is identical; raising the CORRUPT "
+          "alarm; stop all members, start the one to keep with --force-new-cluster ") +
+          cluster::kRevisionBumpFlags +
+          ", disarm the alarm, move the other data directories aside, and add those members again "
+          "(see docs/guides/troubleshooting.md)",
       {{"revision", revision}});
   propose_corrupt_alarm(proposer_, raft::kNoNode);
 }

@@ -88,8 +88,8 @@ std::string no_leader_advice(const lost_data::State& state, const Config& config
   const LostData& loss = *state.loss_marker;
   if (state.phase == lost_data::Phase::kUnknownLoss && loss.index != raft::Index()) {
     advice += "if member " + id_text(loss.leader) +
-              " has the data from before this cluster was restored or recreated, nothing is lost: "
-              "stop that member, delete " +
+              " has the data from before you restored or recreated this cluster on purpose, stop "
+              "that member and keep its directory, delete " +
               config.dir().lost_data() +
               ", and restart this member (see docs/guides/lost-writes.md); otherwise ";
   }
