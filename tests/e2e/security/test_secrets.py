@@ -28,7 +28,8 @@ def test_command_line(lab):
     assert SECRET not in member.log
 
 
-@pytest.mark.parametrize("words", [("snapctl", "archive", "--to=archive", "--every=100ms"), ("peerbench", "top", "--follow")], ids=lambda words: words[0])
+@pytest.mark.parametrize("words", [("snapctl", "archive", "--to=archive", "--every=100ms"), ("peerbench", "top", "--follow")],
+                         ids=lambda words: words[0])
 def test_a_tool_hides_the_password_with_which_it_logs_in(lab, words):
     member = lab.member()
     member.call("auth/user/add", name="root", password=SECRET)

@@ -51,7 +51,8 @@ def test_status_matches_etcdctl(saved):
 
 
 @each_kind
-@pytest.mark.parametrize("restore", [lambda *words: snapctl(*words, "--keep-revisions"), lambda *words: etcdctl("snapshot", *words)], ids=["snapctl", "etcdctl"])
+@pytest.mark.parametrize("restore", [lambda *words: snapctl(*words, "--keep-revisions"), lambda *words: etcdctl("snapshot", *words)],
+                         ids=["snapctl", "etcdctl"])
 def test_one_member(lab, saved, kind, restore):
     member = lab.member(kind, *QUICK, start=False)
     restore("restore", saved.file, *member.identity_flags, "--initial-cluster-token=restored")
