@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <functional>
-#include <ranges>
+#include <span>
 #include <utility>
 
 #include "truss/common/text.h"
@@ -175,7 +175,7 @@ void DivergenceMonitor::take_slots(const SharedRound& round,
     compare_at(store_.current_revision());
     return request_slots(round);
   }
-  for (const MemberSlots& peer : round->slots | std::views::drop(1)) {
+  for (const MemberSlots& peer : std::span(round->slots).subspan(1)) {
     round->data_of(peer.member).slots = peer.found.slots;
   }
   if (!responded) return judge(*round);
