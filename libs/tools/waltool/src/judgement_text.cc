@@ -143,7 +143,7 @@ class Explanation {
             "so acknowledged writes may be lost");
       case kCorruptEnd:
         return say(
-            "the end of the WAL has a corrupt record that no crash explains, and no other member "
+            "the end of the WAL is corrupt or missing, no crash explains that, and no other member "
             "has a copy, so acknowledged writes may be lost");
     }
   }

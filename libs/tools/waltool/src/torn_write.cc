@@ -59,7 +59,9 @@ bool has_corrupt_end(const Evidence& evidence, raft::Index known) {
 }
 
 bool is_alone_with_corrupt_end(const Evidence& evidence, const Judgement& judgement) {
-  return evidence.member_would(Outcome::kRefuses) && has_corrupt_end(evidence, judgement.needed) &&
+  const bool lacks_end =
+      evidence.member_ends_at(Case::kNoCopy) || has_corrupt_end(evidence, judgement.needed);
+  return evidence.member_would(Outcome::kRefuses) && lacks_end &&
          known_members(evidence, judgement.former_members).other_voters() == 0;
 }
 
