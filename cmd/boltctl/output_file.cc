@@ -194,12 +194,13 @@ Result<> check_copy_is_current(Session& session, tool::Console& console, const s
     if (!newer.empty()) console.err << "boltctl: " << image.path() << ": " << newer << "\n";
     return {};
   }
-  std::string why =
+  const std::string why =
       image.live() ? "the member is running, so its database may lack the latest writes" : newer;
-  if (why.empty()) why = waltool::doubt_about_wal(session.files, source);
-  if (why.empty()) return {};
-  return fail(Code::kFailedPrecondition,
-              source + ": " + why + "; to copy the database alone, name " + image.path());
+  const Result<> current = why.empty() ? waltool::check_wal_applies(session.files, source)
+                                       : fail(Code::kFailedPrecondition, why);
+  if (current) return {};
+  return fail(current.error().code, source + ": " + current.error().message +
+                                        "; to copy the database alone, name " + image.path());
 }
 
 /// Performs only step 2, for --dry-run, and returns the temporary file.

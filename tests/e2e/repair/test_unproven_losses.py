@@ -123,6 +123,30 @@ def test_a_corrupt_last_entry_is_given_up_only_on_request(lab, killed):
         assert copy.verdict() == "CLEAN" and snapctl("status", copy.path, "-o", "json").json["liveKeys"] == 3
 
 
+def test_a_missing_end_is_given_up_only_on_request(lab):
+    member = lab.member(TRUSS)
+    member.put("kept")
+    member.stop()
+    data = DataDir(member.data)
+    end = data.used_bytes()
+    member.start().put("applied")
+    member.stop()
+    (member.data / "member/wal/last-sync").unlink()
+    os.truncate(data.wal, end)
+    for command in ["repair"], ["reset-members", NEW_CLUSTER]:
+        assert "--discard-lost" in walctl(*command, data.path, code=5).output
+        copy = data.copy(lab.unique_path("copy"))
+        walctl(*command, "--discard-lost", copy.path)
+        assert snapctl("status", copy.path, "-o", "json").json["liveKeys"] == 2
+
+
+def test_surgery_does_not_copy_a_corrupt_database_out_of_its_directory(lab, killed):
+    data, out = killed.copy(lab.dir / "data"), lab.dir / "out.db"
+    data.zero_page(data.info()["root"])
+    assert f"name {data.db}" in boltctl("surgery", "revert-meta", data.path, "--to", out, code=4).err and not out.exists()
+    boltctl("surgery", "revert-meta", data.db, "--to", out)
+
+
 def test_a_torn_write_needs_no_flag(lab, killed):
     data = killed.copy(lab.dir / "data")
     overwrite(data.wal, data.used_bytes(), TORN_RECORD)

@@ -69,14 +69,17 @@ bool lacks_wal(FileSystem& fs, const std::string& path) {
   return !where && where.error().code == Code::kNotFound;
 }
 
-std::string doubt_about_wal(FileSystem& fs, const std::string& dir) {
-  if (lacks_wal(fs, dir)) return "the directory has no WAL, so acknowledged writes may be missing";
+Result<> check_wal_applies(FileSystem& fs, const std::string& dir) {
+  if (lacks_wal(fs, dir)) {
+    return fail(Code::kFailedPrecondition,
+                "the directory has no WAL, so acknowledged writes may be missing");
+  }
   const auto tail = read_tail(fs, dir, "");
-  // A corrupt database is the subject of the caller, which reports or repairs it.
-  if (tail ? tail->evidence.db_lost() : tail.error().code == Code::kCorruption) return {};
   const std::string problem = tail ? tail->plan.problem : tail.error().message;
   if (problem.empty()) return {};
-  return "cannot apply the WAL, so acknowledged writes may be missing: " + problem;
+  const bool is_corrupt = tail ? tail->evidence.db_lost() : tail.error().code == Code::kCorruption;
+  return fail(is_corrupt ? Code::kCorruption : Code::kFailedPrecondition,
+              "cannot apply the WAL, so acknowledged writes may be missing: " + problem);
 }
 
 }  // namespace truss::waltool

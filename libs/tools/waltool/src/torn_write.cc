@@ -49,6 +49,10 @@ bool reaches_beyond(const Evidence& e, const Fault& fault, raft::Index kept) {
   return ends_entries && (fault.kind != FaultKind::kBitFlip || kept == last);
 }
 
+bool lacks_end(const Evidence& e, raft::Index known) {
+  return e.member_ends_at(Case::kNoCopy) || has_corrupt_end(e, known);
+}
+
 }  // namespace
 
 bool has_corrupt_end(const Evidence& evidence, raft::Index known) {
@@ -59,21 +63,21 @@ bool has_corrupt_end(const Evidence& evidence, raft::Index known) {
 }
 
 bool is_alone_with_corrupt_end(const Evidence& evidence, const Judgement& judgement) {
-  const bool lacks_end =
-      evidence.member_ends_at(Case::kNoCopy) || has_corrupt_end(evidence, judgement.needed);
-  return evidence.member_would(Outcome::kRefuses) && lacks_end &&
+  return evidence.member_would(Outcome::kRefuses) && lacks_end(evidence, judgement.needed) &&
          known_members(evidence, judgement.former_members).other_voters() == 0;
 }
 
 Result<std::string> check_corrupt_end(const Evidence& evidence, raft::Index kept, bool accepted) {
-  if (!has_corrupt_end(evidence, kept)) return std::string();
+  if (!lacks_end(evidence, kept)) return std::string();
   const std::string entries = "any entries after " + number(kept);
   if (accepted) return "--discard-lost discards " + entries + ", which may have been acknowledged";
-  return fail(Code::kFailedPrecondition,
-              evidence.dir + ": the WAL has a corrupt record that no crash explains, so " +
-                  entries +
-                  " are lost, and they may have been acknowledged; accept that loss with "
-                  "--discard-lost");
+  return fail(
+      Code::kFailedPrecondition,
+      evidence.dir +
+          ": the end of the WAL is corrupt or missing in a way that no crash explains, so " +
+          entries +
+          " are lost, and they may have been acknowledged; accept that loss with "
+          "--discard-lost");
 }
 
 bool is_cut_without_database(const Evidence& evidence) {

@@ -15,8 +15,9 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
 /// Whether `path` is a directory that has a member's database, but not its WAL.
 bool lacks_wal(FileSystem& fs, const std::string& path);
 
-/// Returns why the WAL of the data directory `dir` cannot show all acknowledged writes, because it
-/// is missing or cannot be applied, or else an empty string. Reads the whole WAL.
-std::string doubt_about_wal(FileSystem& fs, const std::string& dir);
+/// Checks that the WAL of the data directory `dir` can show all acknowledged writes. Reads the
+/// whole WAL. Errors: kCorruption if the database is corrupt; kFailedPrecondition if the WAL is
+/// missing, or cannot be applied for another reason.
+Result<> check_wal_applies(FileSystem& fs, const std::string& dir);
 
 }  // namespace truss::waltool
