@@ -134,8 +134,13 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
   TRUSS_ASSIGN(auto evidence, session.examine_for_edit(options.dir, console));
   evidence.lost_commit.clear();  // A new cluster is how an operator keeps the lost writes.
   TRUSS_ASSIGN(const auto plan, waltool::plan_remember(evidence, waltool::judge(evidence), bump));
+  // The plan ignores a member's refusal, but that refusal can show that the WAL lacks its end.
+  waltool::Evidence with_start = evidence;
+  if (!with_start.member)
+    with_start.member =
+        waltool::forecast_member(session.files, session.environment.process, where, evidence);
   TRUSS_ASSIGN(const std::string loss,
-               waltool::check_corrupt_end(evidence, plan.last, options.discard_lost));
+               waltool::check_corrupt_end(with_start, plan.last, options.discard_lost));
   if (options.v2_phase.empty())
     TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.last));
   TRUSS_ASSIGN(const std::string content, waltool::content_id(session.files, where, evidence));
