@@ -1,5 +1,6 @@
 """Today's programs behave as the baseline did, apart from the accepted differences. See behavior/README.md."""
 import os
+import re
 import sys
 
 import pytest
@@ -41,9 +42,21 @@ def test_values_and_effects_match_the_previous_release(lab, previous_programs, s
     assert_none(failures(parse((lab.dir / scenario).read_text()), observe(lab, scenario, previous_programs).cases, ACCEPTED.differences))
 
 
+def without_changed_advice(value):
+    """Removes the advice on copies and on --discard-lost, which is new, and the flags that `snapctl restore` no longer needs."""
+    if isinstance(value, dict):
+        return {name: without_changed_advice(field) for name, field in value.items()}
+    if isinstance(value, list):
+        return [without_changed_advice(item) for item in value if not str(item).startswith("a repair is possible with a loss: ")]
+    if not isinstance(value, str):
+        return value
+    text = value.removesuffix("; a copy of a running member needs --force-new-cluster once")
+    return re.sub(r"(snapctl restore [^`]*) --bump-revision 1000000000 --mark-compacted", r"\1", text)
+
+
 @pytest.mark.long
 def test_repairs_match_the_previous_release_and_etcd_starts_on_them(lab, previous_programs):
-    comparison = Comparison(lab, previous_programs, BIN, new_advice="; a copy of a running member needs --force-new-cluster once")
+    comparison = Comparison(lab, previous_programs, BIN, without_rewording=without_changed_advice)
     for seed in range(50 * int(os.environ.get("TRUSS_SOAK_PERCENT", "100"))):
         comparison.compare(seed)
     print(comparison.summary())

@@ -47,9 +47,9 @@ def results(programs, data, steps):
 class Comparison:
     """Compares two builds seed by seed. `counts` sums up the results, and `failures` describes each seed that differs."""
 
-    def __init__(self, lab, reference, changed, steps=("fsck", "repair"), ignored=(), new_advice=""):
+    def __init__(self, lab, reference, changed, steps=("fsck", "repair"), ignored=(), without_rewording=lambda fields: fields):
         self.lab, self.reference, self.changed, self.steps, self.ignored = lab, reference, changed, steps, ignored
-        self.new_advice = new_advice  # The changed build may append this text to the member's refusal.
+        self.without_rewording = without_rewording  # It removes the advice that is meant to differ from both builds' results.
         self.originals, self.started = Originals(lab), set()
         self.counts, self.failures = collections.Counter(), []
 
@@ -57,11 +57,9 @@ class Comparison:
         original = self.originals.for_seed(seed)
         member = original.member
         what, _ = original.damage(seed)
-        old = results(self.reference, member.data, self.steps)
+        old = self.without_rewording(results(self.reference, member.data, self.steps))
         original.damage(seed)
-        new = results(self.changed, member.data, self.steps)
-        if "fsck.member.detail" in new:
-            new["fsck.member.detail"] = new["fsck.member.detail"].removesuffix(self.new_advice)
+        new = self.without_rewording(results(self.changed, member.data, self.steps))
         self.counts.update(["directories", f"verdict {old.get('fsck.verdict', 'error')}", f"repair {old.get('fsck.repair.kind', 'error')}"])
         changed = [name for name in old if old[name] != new.get(name)]
         self.counts.update(f"changed {name}" for name in changed)
