@@ -10,13 +10,13 @@
 #include <cstdio>
 #include <ostream>
 
-#include "prose.h"
 #include "truss/common/visible_text.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 #include "truss/tool/progress.h"
+#include "truss/tool/prose.h"
 #include "truss/tool/report.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/member_start.h"
@@ -163,7 +163,7 @@ void write_unknown(tool::JsonWriter& json, const std::vector<std::string>& field
 }
 
 void print_line(tool::Console& console, const std::string& line) {
-  console.out << wrap_line(visible_text(line), console.columns);
+  console.out << tool::wrap_line(visible_text(line), console.columns);
 }
 
 void print_next(tool::Console& console, const std::string& next) {
@@ -172,8 +172,8 @@ void print_next(tool::Console& console, const std::string& next) {
 
 void warn(tool::Console& console, const std::vector<std::string>& lines) {
   for (const std::string& line : lines)
-    console.err << wrap_line("walctl: " + visible_text(line),
-                             console.err_is_tty ? console.columns : 0);
+    console.err << tool::wrap_line("walctl: " + visible_text(line),
+                                   console.err_is_tty ? console.columns : 0);
 }
 
 void print_steps(tool::Console& console, tool::Format format,

@@ -30,6 +30,7 @@ truss_library(tool
     src/lockless_readers.cc
     src/piped_input.cc
     src/systemd.cc
+    src/prose.cc
   PUBLIC common datadir
   PRIVATE CLI11::CLI11 absl::strings)
 

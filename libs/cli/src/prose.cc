@@ -1,9 +1,9 @@
-#include "prose.h"
+#include "truss/tool/prose.h"
 
 #include <algorithm>
 #include <vector>
 
-namespace truss::walctl {
+namespace truss::tool {
 namespace {
 
 struct ProseWord {
@@ -60,4 +60,4 @@ std::string wrap_line(std::string_view line, std::size_t columns) {
   return out + "\n";
 }
 
-}  // namespace truss::walctl
+}  // namespace truss::tool

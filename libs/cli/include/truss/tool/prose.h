@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-namespace truss::walctl {
+namespace truss::tool {
 
 /// Returns `line` with a final line break, wrapped at spaces to `columns` characters. A width of 0
 /// means no limit. Continuation lines are indented. A command in backticks can still be pasted into
@@ -12,4 +12,4 @@ namespace truss::walctl {
 /// piece.
 std::string wrap_line(std::string_view line, std::size_t columns);
 
-}  // namespace truss::walctl
+}  // namespace truss::tool

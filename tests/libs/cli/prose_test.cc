@@ -1,8 +1,8 @@
-#include "prose.h"
+#include "truss/tool/prose.h"
 
 #include <doctest/doctest.h>
 
-using truss::walctl::wrap_line;
+using truss::tool::wrap_line;
 
 TEST_CASE("prose: only a terminal gets wrapped lines") {
   CHECK(wrap_line("one two three four", 0) == "one two three four\n");
