@@ -303,7 +303,7 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
       record.add("not checked", "notChecked", "values, because the pages have no checksums");
     }
   }
-  out << (format == tool::Format::kTable ? record.box() : record.text());
+  out << record.render(format);
 }
 
 /// What the file is if it never was a db of etcd.

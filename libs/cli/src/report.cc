@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <memory>
 #include <ostream>
 
 #include "table_layout.h"
 #include "truss/common/check.h"
 #include "truss/common/visible_text.h"
+#include "truss/tool/prose.h"
 #include "typed.h"
 
 namespace truss::tool {
@@ -25,23 +27,108 @@ struct CellText {
   std::string operator()(bool flag) const { return flag ? "true" : "false"; }
   std::string operator()(double value) const { return double_text(value); }
   std::string operator()(const Bytes& bytes) const { return printable(bytes.value); }
-  std::string operator()(auto number) const { return std::to_string(number); }
+  std::string operator()(std::uint64_t number) const { return std::to_string(number); }
+  std::string operator()(std::int64_t number) const { return std::to_string(number); }
+  std::string operator()(const std::function<void(JsonWriter&)>&) const { return {}; }
 };
+
+template <class Write>
+std::string json_text(const Write& write) {
+  std::string out;
+  JsonWriter json(out);
+  write(json);
+  return out + "\n";
+}
+
+using FieldTexts = std::vector<std::pair<std::string, std::string>>;
+
+std::string fields_text(const FieldTexts& fields, Format format) {
+  if (fields.empty()) return {};
+  if (format == Format::kTable) {
+    Table table({{"FIELD", ""}, {"VALUE", ""}});
+    for (const auto& [title, text] : fields) table.add({title, text});
+    return table.box();
+  }
+  std::size_t width = 0;
+  for (const auto& [title, text] : fields) width = std::max(width, width_of(title));
+  std::string out;
+  for (const auto& [title, text] : fields)
+    out += title + ":" + std::string(width + 1 - width_of(title), ' ') + text + "\n";
+  return out;
+}
+
+std::string lines_text(const std::vector<std::string>& lines, const LineStyle& style,
+                       Format format) {
+  if (format == Format::kTable && !style.column.empty() && !lines.empty()) {
+    Table table(std::vector<Column>{{style.column, ""}});
+    for (const std::string& line : lines) table.add({line});
+    return table.box();
+  }
+  std::string out;
+  for (const std::string& line : lines)
+    out += wrap_line(style.indent + visible_text(line), style.wrapped ? console_columns() : 0);
+  return out;
+}
 
 }  // namespace
 
-std::string cell_text(const Cell& cell) { return std::visit(CellText(), cell); }
+Cell::Cell(std::nullopt_t)
+    : value_(Nested([](JsonWriter& json) { json.null(); })), text_("unknown") {}
 
-void write_cell(JsonWriter& json, ByteView key, const Cell& cell) {
+Cell::Cell(Record record)
+    : value_(Nested([all = std::move(record)](JsonWriter& json) { write_item(json, all); })) {}
+
+Cell::Cell(Table table)
+    : value_(Nested([all = std::move(table)](JsonWriter& json) { all.write_json(json); })) {}
+
+Cell Cell::of_keys(std::vector<std::string> keys) {
+  return Cell(Nested([all = std::move(keys)](JsonWriter& json) {
+    json.begin_array();
+    for (const std::string& key : all) json.begin_object().bytes("key", key).end_object();
+    json.end_array();
+  }));
+}
+
+void Cell::write_item(JsonWriter& json, const Cell& cell) {
   std::visit(
-      [&](const auto& value) {
-        if constexpr (std::is_same_v<std::decay_t<decltype(value)>, Bytes>) {
-          json.bytes(key, value.value);
+      [&]<class T>(const T& value) {
+        if constexpr (std::is_same_v<T, Nested>) {
+          value(json);
+        } else if constexpr (std::is_same_v<T, Bytes>) {
+          TRUSS_CHECK(false, "a byte string takes two fields, so it cannot be an item of a list");
         } else {
-          json.field(key, value);
+          json.value(value);
         }
       },
-      cell);
+      cell.value_);
+}
+
+void Cell::write_item(JsonWriter& json, const Record& record) {
+  record.write_fields(json.begin_object());
+  json.end_object();
+}
+
+Cell shown_as(Cell cell, std::string text) {
+  cell.text_ = std::move(text);
+  return cell;
+}
+
+Cell known_if(bool known, Cell placeholder) {
+  if (known) return placeholder;
+  placeholder.unknown_ = true;
+  return shown_as(std::move(placeholder), "unknown");
+}
+
+std::string cell_text(const Cell& cell) {
+  return cell.text_ ? visible_text(*cell.text_) : std::visit(CellText(), cell.value_);
+}
+
+void write_cell(JsonWriter& json, ByteView key, const Cell& cell) {
+  if (const auto* bytes = std::get_if<Bytes>(&cell.value_)) {
+    json.bytes(key, bytes->value);
+  } else {
+    Cell::write_item(json.key(key), cell);
+  }
 }
 
 Table::Table(std::vector<Column> columns) : columns_(std::move(columns)) {}
@@ -53,9 +140,10 @@ void Table::add(std::vector<Cell> row) {
 
 bool Table::numeric(std::size_t column) const {
   return std::ranges::all_of(rows_, [&](const auto& row) {
-    return std::holds_alternative<std::uint64_t>(row[column]) ||
-           std::holds_alternative<std::int64_t>(row[column]) ||
-           std::holds_alternative<double>(row[column]);
+    const Cell& cell = row[column];
+    return !cell.text_ && (std::holds_alternative<std::uint64_t>(cell.value_) ||
+                           std::holds_alternative<std::int64_t>(cell.value_) ||
+                           std::holds_alternative<double>(cell.value_));
   });
 }
 
@@ -94,10 +182,7 @@ void Table::write_row(JsonWriter& json, std::size_t row) const {
 std::string Table::render(Format format) const {
   if (format == Format::kText) return text();
   if (format == Format::kTable) return box();
-  std::string out;
-  JsonWriter json(out);
-  write_json(json);
-  return out + "\n";
+  return json_text([&](JsonWriter& json) { write_json(json); });
 }
 
 TableStream::TableStream(std::ostream& out, std::vector<Column> columns, Format format)
@@ -108,8 +193,8 @@ void TableStream::add(std::vector<Cell> row) {
   constexpr std::size_t kBatchBytes = std::size_t{1} << 20;
   if (batch_.rows() == kBatchRows || batch_bytes_ >= kBatchBytes) print_batch(false);
   for (const Cell& cell : row) {
-    if (const auto* text = std::get_if<std::string>(&cell)) batch_bytes_ += text->size();
-    if (const auto* bytes = std::get_if<Bytes>(&cell)) batch_bytes_ += bytes->value.size();
+    if (const auto* text = std::get_if<std::string>(&cell.value_)) batch_bytes_ += text->size();
+    if (const auto* bytes = std::get_if<Bytes>(&cell.value_)) batch_bytes_ += bytes->value.size();
   }
   batch_.add(std::move(row));
 }
@@ -140,42 +225,101 @@ void TableStream::print_batch(bool last) {
 }
 
 Record& Record::add(std::string title, std::string key, Cell cell) {
-  fields_.push_back({{std::move(title), std::move(key)}, std::move(cell)});
+  parts_.push_back({{std::move(title), std::move(key)}, std::move(cell)});
   return *this;
 }
 
-std::string Record::text() const {
-  std::size_t width = 0;
-  for (const Field& field : fields_) width = std::max(width, width_of(field.name.title));
-  std::string out;
-  for (const Field& field : fields_) {
-    if (field.name.title.empty()) continue;
-    out += field.name.title + ":" + std::string(width + 1 - width_of(field.name.title), ' ');
-    out += cell_text(field.cell) + "\n";
-  }
-  return out;
+/// Both forms share the content, and only the requested one is rendered.
+template <class Content, class Render>
+Record& Record::nest(std::string key, Content content, Render for_people) {
+  const auto shared = std::make_shared<const Content>(std::move(content));
+  const auto write = [shared](JsonWriter& json) {
+    if constexpr (std::is_same_v<Content, Table>) {
+      shared->write_json(json);
+    } else {
+      Cell::write_item(json, *shared);
+    }
+  };
+  parts_.push_back({{"", std::move(key)},
+                    Cell(Cell::Nested(write)),
+                    [shared, for_people](Format format) { return for_people(*shared, format); }});
+  return *this;
 }
 
-std::string Record::box() const {
-  Table table({{"FIELD", ""}, {"VALUE", ""}});
-  for (const Field& field : fields_)
-    if (!field.name.title.empty()) table.add({field.name.title, cell_text(field.cell)});
-  return table.box();
+Record& Record::verbatim(std::string text) {
+  return nest("", std::move(text), [](const std::string& all, Format) { return all; });
+}
+
+Record& Record::lines(std::string key, std::vector<std::string> texts, const LineStyle& style) {
+  return nest(std::move(key), std::move(texts),
+              [style](const auto& all, Format format) { return lines_text(all, style, format); });
+}
+
+Record& Record::next(const std::string& command) {
+  return also("next", command).verbatim(command.empty() ? "" : "next: " + command + "\n");
+}
+
+Record& Record::section(std::string key, Record record, const std::string& heading) {
+  return verbatim(heading).nest(std::move(key), std::move(record), std::mem_fn(&Record::render));
+}
+
+Record& Record::section(std::string key, Table rows, const std::string& heading) {
+  return verbatim(heading).nest(std::move(key), std::move(rows), std::mem_fn(&Table::render));
+}
+
+Record& Record::list(std::string key, std::vector<Record> items, const std::string& heading) {
+  if (!items.empty()) verbatim(heading);
+  return nest(std::move(key), std::move(items), [](const auto& all, Format format) {
+    std::string out;
+    for (const Record& item : all) out += item.render(format);
+    return out;
+  });
+}
+
+Record& Record::table(std::string key, std::vector<Record> rows, const std::string& heading) {
+  if (!rows.empty()) verbatim(heading);
+  return nest(std::move(key), std::move(rows), &render_rows);
+}
+
+std::vector<std::string> Record::unknown() const {
+  std::vector<std::string> keys;
+  for (const Part& part : parts_)
+    if (part.cell.unknown_ && !part.name.key.empty()) keys.push_back(part.name.key);
+  return keys;
 }
 
 void Record::write_fields(JsonWriter& json) const {
-  for (const Field& field : fields_) write_cell(json, field.name.key, field.cell);
+  for (const Part& part : parts_)
+    if (!part.name.key.empty()) write_cell(json, part.name.key, part.cell);
 }
 
 std::string Record::render(Format format) const {
-  if (format == Format::kText) return text();
-  if (format == Format::kTable) return box();
+  if (format == Format::kJson)
+    return json_text([&](JsonWriter& json) { Cell::write_item(json, *this); });
   std::string out;
-  JsonWriter json(out);
-  json.begin_object();
-  write_fields(json);
-  json.end_object();
-  return out + "\n";
+  FieldTexts group;
+  for (const Part& part : parts_) {
+    if (part.block) out += fields_text(std::exchange(group, {}), format) + part.block(format);
+    if (!part.name.title.empty()) group.emplace_back(part.name.title, cell_text(part.cell));
+  }
+  return out + fields_text(group, format);
+}
+
+std::string render_rows(const std::vector<Record>& rows, Format format) {
+  if (format == Format::kJson)
+    return json_text([&](JsonWriter& json) { Cell::write_item(json, rows); });
+  if (rows.empty()) return {};
+  std::vector<Column> columns;
+  for (const Record::Part& part : rows.front().parts_)
+    if (!part.name.title.empty()) columns.push_back(part.name);
+  Table table(std::move(columns));
+  for (const Record& row : rows) {
+    std::vector<Cell> cells;
+    for (const Record::Part& part : row.parts_)
+      if (!part.name.title.empty()) cells.push_back(part.cell);
+    table.add(std::move(cells));
+  }
+  return table.render(format);
 }
 
 }  // namespace truss::tool

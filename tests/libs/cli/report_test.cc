@@ -53,6 +53,56 @@ TEST_CASE("report: a record as text, box and JSON") {
         std::string::npos);
 }
 
+TEST_CASE("report: a field can have one value for scripts and another for people") {
+  Record record;
+  record.add("size", "bytes", shown_as(2048, "2 KiB"))
+      .add("term", "term", known_if(false, 0))
+      .add("vote", "vote", known_if(true, 3U))
+      .add("revision", "revision", std::optional<int>())
+      .show("note", "a\nb");
+  record.also("unknown", record.unknown());
+  CHECK(record.text() ==
+        "size:     2 KiB\nterm:     unknown\nvote:     3\nrevision: unknown\nnote:     a\\nb\n");
+  CHECK(record.render(Format::kJson) ==
+        R"({"bytes":2048,"term":0,"vote":3,"revision":null,"unknown":["term"]})"
+        "\n");
+}
+
+TEST_CASE("report: lists and records nest in JSON") {
+  Record record;
+  record.also("ranges", std::vector<std::vector<int>>{{1, 2}, {}})
+      .also("db", Record().also("ok", true))
+      .also("keys", Cell::of_keys({"a"}))
+      .also("rows", each(std::vector{1, 2}, [](int id) { return Record().also("id", id); }));
+  CHECK(record.render(Format::kJson) ==
+        R"({"ranges":[[1,2],[]],"db":{"ok":true},"keys":[{"key":"YQ==","keyText":"a"}],)"
+        R"("rows":[{"id":1},{"id":2}]})"
+        "\n");
+  CHECK(record.text().empty());
+  CHECK(record.render(Format::kTable).empty());
+}
+
+TEST_CASE("report: sections, lines and tables appear in the order in which they were added") {
+  const auto row = [](int id) { return Record().add("ID", "id", id).also("odd", id % 2 == 1); };
+  Record record;
+  record.add("long title", "a", 1)
+      .lines("steps", {"x\ty"}, {.indent = "  ", .column = "STEP"})
+      .section("db", Record().add("b", "b", 2), "db\n")
+      .table("rows", {row(1), row(100)}, "\n")
+      .table("none", {}, "never\n")
+      .list("notes", {Record().also("page", 7).line("page 7")})
+      .next("walctl fsck d");
+  CHECK(record.text() ==
+        "long title: 1\n  x\\ty\ndb\nb: 2\n\n ID\n  1\n100\npage 7\nnext: walctl fsck d\n");
+  CHECK(record.render(Format::kJson) ==
+        R"({"a":1,"steps":["x\ty"],"db":{"b":2},"rows":[{"id":1,"odd":true},)"
+        R"({"id":100,"odd":false}],"none":[],"notes":[{"page":7}],"next":"walctl fsck d"})"
+        "\n");
+  CHECK(record.render(Format::kTable).find("+\n| STEP |\n+------+\n| x\\ty |\n") !=
+        std::string::npos);
+  CHECK(Record().next("").text().empty());
+}
+
 TEST_CASE("report: nested JSON has its commas right") {
   std::string out;
   JsonWriter json(out);

@@ -1,8 +1,12 @@
 #pragma once
 
+#include <concepts>
 #include <cstdint>
+#include <functional>
 #include <iosfwd>
+#include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -16,7 +20,73 @@ namespace truss::tool {
 struct Bytes {
   std::string value;
 };
-using Cell = std::variant<std::string, std::uint64_t, std::int64_t, double, bool, Bytes>;
+
+class Record;
+class Table;
+
+/// A typed value of a report. A list, a record or a table nests in JSON, and has no text unless
+/// shown_as() gives it one. An empty optional is `null` in JSON, and `unknown` in text.
+class Cell {
+ public:
+  // The conversions are implicit, so that a report lists its values without naming this type.
+  Cell(std::string text) : value_(std::move(text)) {}
+  Cell(const char* text) : value_(std::string(text)) {}
+  Cell(Bytes bytes) : value_(std::move(bytes)) {}
+  Cell(bool flag) : value_(flag) {}
+  Cell(double number) : value_(number) {}
+  Cell(std::signed_integral auto number) : value_(std::int64_t{number}) {}
+  Cell(std::unsigned_integral auto number) : value_(std::uint64_t{number}) {}
+  Cell(std::nullopt_t);
+  template <class T>
+  Cell(const std::optional<T>& value) : Cell(value ? Cell(*value) : Cell(std::nullopt)) {}
+  template <class T>
+  Cell(std::vector<T> list)
+      : value_(Nested([all = std::move(list)](JsonWriter& json) { write_item(json, all); })) {}
+  Cell(Record record);
+  Cell(Table table);
+
+  /// Returns a list of objects, each with one of `keys` as its byte string `key`.
+  static Cell of_keys(std::vector<std::string> keys);
+
+ private:
+  using Nested = std::function<void(JsonWriter&)>;
+  explicit Cell(Nested write) : value_(std::move(write)) {}
+
+  friend class Record;
+  friend class Table;
+  friend class TableStream;
+  friend std::string render_rows(const std::vector<Record>& rows, Format format);
+  friend Cell shown_as(Cell cell, std::string text);
+  friend Cell known_if(bool known, Cell placeholder);
+  friend std::string cell_text(const Cell& cell);
+  friend void write_cell(JsonWriter& json, ByteView key, const Cell& cell);
+  static void write_item(JsonWriter& json, const Cell& cell);
+  static void write_item(JsonWriter& json, const Record& record);
+  template <class T>
+  static void write_item(JsonWriter& json, const std::vector<T>& list) {
+    json.begin_array();
+    for (const T& item : list) write_item(json, item);
+    json.end_array();
+  }
+
+  std::variant<std::string, std::uint64_t, std::int64_t, double, bool, Bytes, Nested> value_;
+  std::optional<std::string> text_;
+  bool unknown_ = false;
+};
+
+/// Returns a cell that keeps its value in JSON, but that text and tables show as `text`.
+Cell shown_as(Cell cell, std::string text);
+/// Unless `known`, text shows `unknown`, and JSON keeps the placeholder; see Record::unknown().
+Cell known_if(bool known, Cell placeholder);
+
+/// Returns the results of `convert` for all `items`, usually as the cells or records of a list.
+template <class Items, class Convert>
+auto each(const Items& items, const Convert& convert) {
+  std::vector<std::decay_t<decltype(std::invoke(convert, *std::begin(items)))>> out;
+  out.reserve(std::size(items));
+  for (const auto& item : items) out.push_back(std::invoke(convert, item));
+  return out;
+}
 
 /// As text shows it.
 std::string cell_text(const Cell& cell);
@@ -78,26 +148,71 @@ class TableStream {
   std::vector<std::size_t> widths_;
 };
 
-/// Named values of one thing. As text: lines `title: value`; as table: a box of two columns; as
-/// JSON: an object.
+/// How Record::lines() presents its lines to people.
+struct LineStyle {
+  std::string indent{};
+  bool wrapped = false;  ///< at the width of a terminal; see wrap_line()
+  std::string column{};  ///< if set, the table format draws a box with this title
+};
+
+/// One report, from which all formats are rendered in the order in which its parts were added.
+///
+/// JSON is an object of the parts that have a key. Text has a line `title: value` for each field
+/// that has a title, and the table format has a box of two columns. A part that is not a field
+/// starts a new group of aligned fields, or a new box. *Thread:* one.
 class Record {
  public:
+  /// Adds a field. JSON omits it if `key` is empty, and people do not see it if `title` is empty.
   Record& add(std::string title, std::string key, Cell cell);
-  /// A field for JSON alone.
+  /// Adds a field for JSON alone.
   Record& also(std::string key, Cell cell) { return add("", std::move(key), std::move(cell)); }
+  /// Adds a field for people alone.
+  Record& show(std::string title, Cell cell) { return add(std::move(title), "", std::move(cell)); }
 
-  std::string text() const;
-  std::string box() const;
+  /// Adds a line for people alone, with its control characters escaped.
+  Record& line(std::string text) { return lines("", {std::move(text)}); }
+  /// Works like line(), but wraps the line on a terminal.
+  Record& prose(std::string text) { return lines("", {std::move(text)}, {.wrapped = true}); }
+  /// Adds text for people alone, exactly as it is. The caller escapes it and ends its lines.
+  Record& verbatim(std::string text);
+  /// Adds lines, which are a list of strings in JSON.
+  Record& lines(std::string key, std::vector<std::string> texts, const LineStyle& style = {});
+  /// Adds the JSON field `next`, and the line `next: COMMAND` unless `command` is empty.
+  Record& next(const std::string& command);
+
+  // The following parts nest under `key` in JSON. People see them after the verbatim `heading`.
+  Record& section(std::string key, Record record, const std::string& heading = "");
+  Record& section(std::string key, Table rows, const std::string& heading = "");
+  /// Adds a list of objects, which people see one after the other. An empty list has no heading.
+  Record& list(std::string key, std::vector<Record> items, const std::string& heading = "");
+  /// Works like list(), but people see a table; see render_rows().
+  Record& table(std::string key, std::vector<Record> rows, const std::string& heading = "");
+
+  /// Returns the keys of the fields so far that only hold a placeholder; see known_if().
+  std::vector<std::string> unknown() const;
+
+  std::string text() const { return render(Format::kText); }
   /// The fields alone, inside an object that the caller opens and closes.
   void write_fields(JsonWriter& json) const;
   std::string render(Format format) const;
 
  private:
-  struct Field {
+  using Block = std::function<std::string(Format)>;
+  struct Part {
     Column name;
     Cell cell;
+    Block block{};  ///< renders a part that is not a field for people
   };
-  std::vector<Field> fields_;
+
+  friend std::string render_rows(const std::vector<Record>& rows, Format format);
+  template <class Content, class Render>
+  Record& nest(std::string key, Content content, Render for_people);
+
+  std::vector<Part> parts_;
 };
+
+/// Renders a list of objects as JSON, or else a table whose columns are the fields with a title.
+/// All rows must have the same titles. For people, the result is empty if there are no rows.
+std::string render_rows(const std::vector<Record>& rows, Format format);
 
 }  // namespace truss::tool
