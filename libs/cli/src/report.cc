@@ -12,6 +12,13 @@
 #include "typed.h"
 
 namespace truss::tool {
+
+struct Cell::Shown {
+  Cell value;
+  std::string text;
+  bool unknown = false;
+};
+
 namespace {
 
 std::string double_text(double value) {
@@ -30,6 +37,10 @@ struct CellText {
   std::string operator()(std::uint64_t number) const { return std::to_string(number); }
   std::string operator()(std::int64_t number) const { return std::to_string(number); }
   std::string operator()(const std::function<void(JsonWriter&)>&) const { return {}; }
+  template <class Shown>
+  std::string operator()(const std::shared_ptr<Shown>& shown) const {
+    return visible_text(shown->text);
+  }
 };
 
 template <class Write>
@@ -73,7 +84,7 @@ std::string lines_text(const std::vector<std::string>& lines, const LineStyle& s
 }  // namespace
 
 Cell::Cell(std::nullopt_t)
-    : value_(Nested([](JsonWriter& json) { json.null(); })), text_("unknown") {}
+    : Cell(shown_as(Cell(Nested([](JsonWriter& json) { json.null(); })), "unknown")) {}
 
 Cell::Cell(Record record)
     : value_(Nested([all = std::move(record)](JsonWriter& json) { write_item(json, all); })) {}
@@ -82,11 +93,8 @@ Cell::Cell(Table table)
     : value_(Nested([all = std::move(table)](JsonWriter& json) { all.write_json(json); })) {}
 
 Cell Cell::of_keys(std::vector<std::string> keys) {
-  return Cell(Nested([all = std::move(keys)](JsonWriter& json) {
-    json.begin_array();
-    for (const std::string& key : all) json.begin_object().bytes("key", key).end_object();
-    json.end_array();
-  }));
+  return of_each(std::move(keys),
+                 [](const std::string& key) { return Record().also("key", Bytes{key}); });
 }
 
 void Cell::write_item(JsonWriter& json, const Cell& cell) {
@@ -94,6 +102,8 @@ void Cell::write_item(JsonWriter& json, const Cell& cell) {
       [&]<class T>(const T& value) {
         if constexpr (std::is_same_v<T, Nested>) {
           value(json);
+        } else if constexpr (std::is_same_v<T, ShownPointer>) {
+          write_item(json, value->value);
         } else if constexpr (std::is_same_v<T, Bytes>) {
           TRUSS_CHECK(false, "a byte string takes two fields, so it cannot be an item of a list");
         } else {
@@ -109,23 +119,22 @@ void Cell::write_item(JsonWriter& json, const Record& record) {
 }
 
 Cell shown_as(Cell cell, std::string text) {
-  cell.text_ = std::move(text);
-  return cell;
+  return Cell(std::make_shared<const Cell::Shown>(Cell::Shown{std::move(cell), std::move(text)}));
 }
 
 Cell known_if(bool known, Cell placeholder) {
   if (known) return placeholder;
-  placeholder.unknown_ = true;
-  return shown_as(std::move(placeholder), "unknown");
+  return Cell(
+      std::make_shared<const Cell::Shown>(Cell::Shown{std::move(placeholder), "unknown", true}));
 }
 
-std::string cell_text(const Cell& cell) {
-  return cell.text_ ? visible_text(*cell.text_) : std::visit(CellText(), cell.value_);
-}
+std::string cell_text(const Cell& cell) { return std::visit(CellText(), cell.value_); }
 
 void write_cell(JsonWriter& json, ByteView key, const Cell& cell) {
   if (const auto* bytes = std::get_if<Bytes>(&cell.value_)) {
     json.bytes(key, bytes->value);
+  } else if (const auto* shown = std::get_if<Cell::ShownPointer>(&cell.value_)) {
+    write_cell(json, key, (*shown)->value);
   } else {
     Cell::write_item(json.key(key), cell);
   }
@@ -140,10 +149,9 @@ void Table::add(std::vector<Cell> row) {
 
 bool Table::numeric(std::size_t column) const {
   return std::ranges::all_of(rows_, [&](const auto& row) {
-    const Cell& cell = row[column];
-    return !cell.text_ && (std::holds_alternative<std::uint64_t>(cell.value_) ||
-                           std::holds_alternative<std::int64_t>(cell.value_) ||
-                           std::holds_alternative<double>(cell.value_));
+    const auto& value = row[column].value_;
+    return std::holds_alternative<std::uint64_t>(value) ||
+           std::holds_alternative<std::int64_t>(value) || std::holds_alternative<double>(value);
   });
 }
 
@@ -229,6 +237,17 @@ Record& Record::add(std::string title, std::string key, Cell cell) {
   return *this;
 }
 
+Record& Record::also(const Record& other) {
+  for (const Part& part : other.parts_) also(part.name.key, part.cell);
+  return *this;
+}
+
+Record& Record::show(const Record& other) {
+  for (const Part& part : other.parts_)
+    parts_.push_back({{part.name.title, ""}, part.cell, part.block});
+  return *this;
+}
+
 /// Both forms share the content, and only the requested one is rendered.
 template <class Content, class Render>
 Record& Record::nest(std::string key, Content content, Render for_people) {
@@ -283,9 +302,26 @@ Record& Record::table(std::string key, std::vector<Record> rows, const std::stri
 
 std::vector<std::string> Record::unknown() const {
   std::vector<std::string> keys;
-  for (const Part& part : parts_)
-    if (part.cell.unknown_ && !part.name.key.empty()) keys.push_back(part.name.key);
+  for (const Part& part : parts_) {
+    const auto* shown = std::get_if<Cell::ShownPointer>(&part.cell.value_);
+    if (shown != nullptr && (*shown)->unknown && !part.name.key.empty())
+      keys.push_back(part.name.key);
+  }
   return keys;
+}
+
+std::vector<Column> Record::columns() const {
+  std::vector<Column> out;
+  for (const Part& part : parts_)
+    if (!part.name.title.empty()) out.push_back(part.name);
+  return out;
+}
+
+std::vector<Cell> Record::cells() const {
+  std::vector<Cell> out;
+  for (const Part& part : parts_)
+    if (!part.name.title.empty()) out.push_back(part.cell);
+  return out;
 }
 
 void Record::write_fields(JsonWriter& json) const {
@@ -309,16 +345,8 @@ std::string render_rows(const std::vector<Record>& rows, Format format) {
   if (format == Format::kJson)
     return json_text([&](JsonWriter& json) { Cell::write_item(json, rows); });
   if (rows.empty()) return {};
-  std::vector<Column> columns;
-  for (const Record::Part& part : rows.front().parts_)
-    if (!part.name.title.empty()) columns.push_back(part.name);
-  Table table(std::move(columns));
-  for (const Record& row : rows) {
-    std::vector<Cell> cells;
-    for (const Record::Part& part : row.parts_)
-      if (!part.name.title.empty()) cells.push_back(part.cell);
-    table.add(std::move(cells));
-  }
+  Table table(rows.front().columns());
+  for (const Record& row : rows) table.add(row.cells());
   return table.render(format);
 }
 

@@ -103,6 +103,16 @@ TEST_CASE("report: sections, lines and tables appear in the order in which they 
   CHECK(Record().next("").text().empty());
 }
 
+TEST_CASE("report: a record can be nested in JSON and aligned with its parent in text") {
+  const Record inner = Record().add("b", "b", shown_as(Bytes{"x"}, "y")).line("end");
+  Record record;
+  record.add("long", "a", 1).also("inner", inner).show(inner);
+  CHECK(record.text() == "long: 1\nb:    y\nend\n");
+  CHECK(record.render(Format::kJson) == "{\"a\":1,\"inner\":{\"b\":\"eA==\",\"bText\":\"x\"}}\n");
+  CHECK(Record().also(inner).render(Format::kJson) == inner.render(Format::kJson));
+  CHECK(Record().also(inner).text().empty());
+}
+
 TEST_CASE("report: nested JSON has its commas right") {
   std::string out;
   JsonWriter json(out);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <iosfwd>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -40,17 +41,30 @@ class Cell {
   template <class T>
   Cell(const std::optional<T>& value) : Cell(value ? Cell(*value) : Cell(std::nullopt)) {}
   template <class T>
-  Cell(std::vector<T> list)
-      : value_(Nested([all = std::move(list)](JsonWriter& json) { write_item(json, all); })) {}
+  Cell(std::vector<T> list) : Cell(of_each(std::move(list), std::identity())) {}
   Cell(Record record);
   Cell(Table table);
 
+  /// Returns a list that converts one item at a time while it is written, which suits long lists.
+  template <class T, class Convert>
+  static Cell of_each(std::vector<T> items, Convert convert) {
+    return Cell(Nested([all = std::move(items), convert](JsonWriter& json) {
+      json.begin_array();
+      for (const T& item : all) write_item(json, convert(item));
+      json.end_array();
+    }));
+  }
   /// Returns a list of objects, each with one of `keys` as its byte string `key`.
   static Cell of_keys(std::vector<std::string> keys);
 
- private:
   using Nested = std::function<void(JsonWriter&)>;
+  /// `write` writes one JSON value when the report is rendered.
   explicit Cell(Nested write) : value_(std::move(write)) {}
+
+ private:
+  struct Shown;
+  using ShownPointer = std::shared_ptr<const Shown>;
+  explicit Cell(ShownPointer shown) : value_(std::move(shown)) {}
 
   friend class Record;
   friend class Table;
@@ -69,9 +83,8 @@ class Cell {
     json.end_array();
   }
 
-  std::variant<std::string, std::uint64_t, std::int64_t, double, bool, Bytes, Nested> value_;
-  std::optional<std::string> text_;
-  bool unknown_ = false;
+  std::variant<std::string, std::uint64_t, std::int64_t, double, bool, Bytes, Nested, ShownPointer>
+      value_;
 };
 
 /// Returns a cell that keeps its value in JSON, but that text and tables show as `text`.
@@ -92,6 +105,13 @@ auto each(const Items& items, const Convert& convert) {
 std::string cell_text(const Cell& cell);
 /// As `"key":…`.
 void write_cell(JsonWriter& json, ByteView key, const Cell& cell);
+
+/// Returns one JSON object, whose fields `fill` writes, and a line ending. A listing uses this
+/// instead of a Record for each of its items, because it keeps no copy of the values.
+template <class Fill>
+std::string json_line(const Fill& fill) {
+  return json_object(fill, JsonStyle::kLog) + "\n";
+}
 
 struct Column {
   std::string title;  ///< for text and table
@@ -168,6 +188,11 @@ class Record {
   Record& also(std::string key, Cell cell) { return add("", std::move(key), std::move(cell)); }
   /// Adds a field for people alone.
   Record& show(std::string title, Cell cell) { return add(std::move(title), "", std::move(cell)); }
+  /// Adds all parts of `other` for JSON alone.
+  Record& also(const Record& other);
+  /// Adds all parts of `other` for people alone. Its first fields are aligned with the last ones
+  /// here.
+  Record& show(const Record& other);
 
   /// Adds a line for people alone, with its control characters escaped.
   Record& line(std::string text) { return lines("", {std::move(text)}); }
@@ -190,6 +215,9 @@ class Record {
 
   /// Returns the keys of the fields so far that only hold a placeholder; see known_if().
   std::vector<std::string> unknown() const;
+  /// Return the names and the cells of the fields that have a title, for a row of a Table.
+  std::vector<Column> columns() const;
+  std::vector<Cell> cells() const;
 
   std::string text() const { return render(Format::kText); }
   /// The fields alone, inside an object that the caller opens and closes.
@@ -204,7 +232,6 @@ class Record {
     Block block{};  ///< renders a part that is not a field for people
   };
 
-  friend std::string render_rows(const std::vector<Record>& rows, Format format);
   template <class Content, class Render>
   Record& nest(std::string key, Content content, Render for_people);
 
