@@ -76,16 +76,25 @@ struct Level {
   std::uint64_t bytes = kHeaderBytes;
   std::size_t cut = 0;
   std::uint64_t cut_bytes = 0;
-  std::vector<SharedBytes> copies;  ///< with Options::copy: what each item points into
+  /// With Options::copy, each item points into the buffer at its index. The others await reuse.
+  std::vector<std::vector<char>> copies;
 
   Item copy_of(const Item& item, bool leaf) {
     const ByteView key = item.key(), value = leaf ? item.value() : ByteView();
-    copies.push_back(SharedBytes::build(key.size() + value.size(), [&](char* out) {
-      std::copy(value.begin(), value.end(), std::copy(key.begin(), key.end(), out));
-    }));
-    const ByteView both = copies.back().view();
+    if (copies.size() == items.size()) copies.emplace_back();
+    std::vector<char>& copy = copies[items.size()];
+    copy.resize(std::max(copy.size(), key.size() + value.size()));
+    std::copy(value.begin(), value.end(), std::copy(key.begin(), key.end(), copy.data()));
+    const ByteView both(copy.data(), key.size() + value.size());
     if (!leaf) return Item::page(both, item.page(), item.checksum());
     return Item::pair(both.substr(0, key.size()), both.substr(key.size()), item.is_bucket());
+  }
+  /// Makes the buffers of the first `count` items reusable, after those items have been removed.
+  void recycle(std::size_t count) {
+    constexpr std::size_t kLargestReused = 16 << 10;
+    for (std::vector<char>& copy : std::span(copies).first(count))
+      if (copy.size() > kLargestReused) copy = std::vector<char>();
+    for (std::size_t i = 0; i < items.size(); ++i) copies[i].swap(copies[count + i]);
   }
 };
 
@@ -162,9 +171,7 @@ struct Builder::Impl {
     level.cut = 0;
     if (bucket.levels.size() == at + 1) bucket.levels.emplace_back();
     TRUSS_TRY(add(bucket, at + 1, link));
-    auto& copies = bucket.levels[at].copies;
-    if (options.copy)
-      copies.erase(copies.begin(), copies.begin() + static_cast<std::ptrdiff_t>(count));
+    if (options.copy) bucket.levels[at].recycle(count);
     return {};
   }
 
