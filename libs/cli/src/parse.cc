@@ -128,10 +128,11 @@ void store_values_first(auto& defaults) {
 // Gives CLI11 the description, which stays the only one: its own help is not used.
 class Parser {
  public:
-  explicit Parser(const Command& root) : root_(root) {
+  /// `words` are the words that will be parsed.
+  Parser(const Command& root, const std::vector<std::string>& words) : root_(root) {
     app_.set_help_flag();
     store_values_first(*app_.option_defaults());
-    add(app_, root, "", {});
+    add(app_, root, "", {}, words);
     app_.add_flag("--version", version_);
   }
 
@@ -199,6 +200,7 @@ class Parser {
   /// Warns about each option of which a later value has replaced a different, earlier one.
   void warn_of_replaced(const std::vector<std::string>& words, Console& console) const {
     for (const auto& node : nodes_) {
+      if (!node->has_options) continue;
       for (const Option& option : node->what.command->options()) {
         const std::string name = "--" + option.long_name();
         const auto values =
@@ -216,6 +218,7 @@ class Parser {
   std::map<std::string, std::string> given(const std::vector<std::string>& words) const {
     std::map<std::string, std::string> out;
     for (const auto& node : nodes_) {
+      if (!node->has_options) continue;
       for (const Option& option : node->what.command->options()) {
         if (node->app->count("--" + option.long_name()) == 0) continue;
         const auto* flag = std::get_if<bool*>(&option.to);
@@ -240,6 +243,7 @@ class Parser {
     HelpWanted what;
     bool help = false;
     bool help_all = false;
+    bool has_options = false;  ///< CLI11 knows the options, because a word names the command.
   };
 
   /// Returns each value that the user gave to an option or to a positional argument.
@@ -307,19 +311,25 @@ class Parser {
   }
 
   void add(CLI::App& app, const Command& command, const std::string& path,
-           const std::vector<const Command*>& around) {
+           const std::vector<const Command*>& around, const std::vector<std::string>& words) {
     auto& node = nodes_.emplace_back(std::make_unique<Node>(Node{&app, {&command, path, around}}));
     std::vector<const Command*> inside = around;
     inside.push_back(&command);
     app.fallthrough();
-    app.add_flag("-h,--help", node->help);
-    app.add_flag("--help-all", node->help_all);
     for (const std::string& alias : command.aliases()) app.alias(alias);
-    for (const Argument& argument : command.positionals()) add_argument(app, argument);
-    for (const Option& option : command.options()) add_option(app, option);
+    // Adding the options of all commands would delay every start.
+    node->has_options = &app == &app_ || std::ranges::any_of(words, [&](const std::string& word) {
+      return word == command.name() || std::ranges::count(command.aliases(), word) > 0;
+    });
+    if (node->has_options) {
+      app.add_flag("-h,--help", node->help);
+      app.add_flag("--help-all", node->help_all);
+      for (const Argument& argument : command.positionals()) add_argument(app, argument);
+      for (const Option& option : command.options()) add_option(app, option);
+    }
     for (const auto& sub : command.commands()) {
       add(*app.add_subcommand(sub->name(), sub->summary()), *sub,
-          path.empty() ? command.name() : path + " " + command.name(), inside);
+          path.empty() ? command.name() : path + " " + command.name(), inside, words);
     }
     if (!command.commands().empty()) app.require_subcommand(0, 1);
   }
@@ -468,7 +478,7 @@ std::vector<std::string> with_help_as_flag(const Command& root, std::vector<std:
 }  // namespace
 
 int run_tool(const Command& root, const std::vector<std::string>& words, Console& console) {
-  Parser parser(root);
+  Parser parser(root, words);
   const int code = parser.parse(with_help_as_flag(root, words), console);
   if (code >= 0) {
     console.out.flush();

@@ -48,10 +48,14 @@ std::string merged_names(const std::string& shared, const Option& option,
 }  // namespace
 
 void Command::use_shared_names() {
+  std::vector<std::string> own_names;
+  own_names.reserve(options_.size());
+  for (const Option& each : options_) own_names.push_back("--" + each.long_name());
   for (const char* shared : kConcepts) {
-    for (Option& each : options_) {
-      if (has_spelling(shared, "--" + each.long_name()))
-        each.names = merged_names(shared, each, options_);
+    const std::vector<std::string> names = spellings(shared);
+    for (std::size_t i = 0; i < options_.size(); ++i) {
+      if (std::ranges::count(names, own_names[i]) > 0)
+        options_[i].names = merged_names(shared, options_[i], options_);
     }
   }
   for (const auto& sub : commands_) sub->use_shared_names();
