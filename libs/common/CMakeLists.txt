@@ -1,3 +1,9 @@
+# spdlog's shared library would add 1,200 symbol lookups to each start. Another project keeps its own choice.
+set(spdlog spdlog::spdlog)
+if(PROJECT_IS_TOP_LEVEL AND BUILD_SHARED_LIBS AND NOT TRUSS_SANITIZE AND TARGET spdlog::spdlog_header_only)
+  set(spdlog spdlog::spdlog_header_only)
+endif()
+
 truss_library(common
   SOURCES
     src/base64.cc
@@ -54,7 +60,7 @@ truss_library(common
     src/file_writes.cc
     src/rename_over.cc
   PUBLIC absl::any_invocable tl::expected Threads::Threads
-  PRIVATE PkgConfig::isal spdlog::spdlog absl::strings absl::time)
+  PRIVATE PkgConfig::isal ${spdlog} absl::strings absl::time)
 
 # The commit that it is built from: looked up by each build, in a file of its own that few things depend on.
 set(commit_header ${CMAKE_CURRENT_BINARY_DIR}/truss_commit.h)
