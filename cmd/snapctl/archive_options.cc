@@ -122,11 +122,12 @@ Result<archive::Point> ArchiveOptions::point(const Session& session, const std::
 
 Result<snaptool::DbFile> ArchiveOptions::open_db(const Session& session, const std::string& address,
                                                  const std::string& at, std::int64_t revision,
-                                                 tool::Console& console) const {
+                                                 tool::Console& console,
+                                                 const snaptool::KeySet& keys) const {
   TRUSS_ASSIGN(const archive::Point when, point(session, at, revision));
   TRUSS_ASSIGN(const archive::Archive from, open(session, address, console));
   Bar bar(session, console, "reading " + address);
-  return archive::open_db(from, when, bar.sink());
+  return archive::open_db(from, when, keys, bar.sink());
 }
 
 Result<bool> is_archive(const Session& session, const std::string& address, const std::string& at) {

@@ -39,10 +39,10 @@ struct ArchiveOptions {
   /// `revision`. *Errors:* kInvalidArgument.
   Result<archive::Point> point(const Session& session, const std::string& at,
                                std::int64_t revision) const;
-  /// Builds the database of the state that `at` or `revision` selects.
+  /// Builds the database of the state that `at` or `revision` selects, with only `keys`.
   Result<snaptool::DbFile> open_db(const Session& session, const std::string& address,
                                    const std::string& at, std::int64_t revision,
-                                   tool::Console& console) const;
+                                   tool::Console& console, const snaptool::KeySet& keys = {}) const;
 };
 
 /// Returns whether `address` names an archive. *Errors:* kInvalidArgument if it does not but `at`

@@ -8,9 +8,9 @@ Result<Side> open_side(Session& session, const ReadArguments& args, const std::s
                        const std::string& at, std::int64_t revision, tool::Console& console,
                        bool while_running) {
   Side out;
-  const Source source{name, at, revision, args.skip_hash_check, false, while_running};
+  TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
+  const Source source{name, at, revision, args.skip_hash_check, false, while_running, range};
   if (names_member(session, source)) {
-    TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
     TRUSS_ASSIGN(out.member, connect_to_read(session, name, range, console));
   } else {
     TRUSS_ASSIGN(out.file, open_source(session, args.place, source, console));

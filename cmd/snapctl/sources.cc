@@ -125,7 +125,8 @@ Result<snaptool::DbFile> download_database(Session& session, const ArchiveOption
 Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& place,
                                      const Source& source, tool::Console& console) {
   TRUSS_ASSIGN(const bool archived, is_archive(session, source.name, source.at));
-  if (archived) return place.open_db(session, source.name, source.at, source.revision, console);
+  if (archived)
+    return place.open_db(session, source.name, source.at, source.revision, console, source.keys);
   auto file = open_checked(session, place, source, console);
   if (file) return file;
   Error error = about_file(session.files, file.error(),

@@ -21,6 +21,7 @@ struct Source {
   bool files_only = false;  ///< the command cannot read from an endpoint
   /// The command also reads the database of a running member, without a lock.
   bool while_running = false;
+  snaptool::KeySet keys{};  ///< The keys that the command reads. An archive provides no others.
 };
 
 /// Whether the source is the endpoint of a running member. An existing file of that name takes

@@ -21,7 +21,7 @@ std::string object_with(ObjectKind kind, ByteView records) {
   }
   ObjectEncoder encoder;
   std::string bytes = encoder.begin(header, {}).value();
-  bytes += encoder.block(compress_block(records).value());
+  bytes += encoder.block(BlockCompressor().compress(records).value());
   return bytes + encoder.end();
 }
 

@@ -300,6 +300,57 @@ TEST_CASE("a live key has its lease, whatever the listings say") {
   CHECK(has(small.warnings, "60 seconds"));
 }
 
+TEST_CASE("a database of selected keys has only those keys, and the revision of the state") {
+  SmallArchive small;
+  for (const char* key : {"a", "b", "c", "d"}) small.put(key, "1");
+  small.close_segment();
+  small.take_base_backup();
+  small.put("b", "2");
+  small.remove("c");
+  small.put("e", "1");
+  small.close_segment();
+  const snaptool::KeySet selected(snaptool::KeyRange{"b", "e"});
+  CHECK(small.keys_at({}, selected) == "b=2 d=1 ");
+  CHECK(small.keys_at({.revision = 6}, selected) == "b=2 c=1 d=1 ");
+  auto db = open_db(small.open(), {}, snaptool::single_key("absent")).value();
+  CHECK(snaptool::read_revisions(db.tx()).value().current == 8);
+  CHECK(small.warnings.empty());
+}
+
+TEST_CASE("a base backup whose records are out of order is corrupt, even if none is selected") {
+  SmallArchive small;
+  three_segments(small);
+  const ObjectHeader header = small.open().catalog.spans.at(0).base_backup;
+  std::string records, buffer;
+  add_record(records, Tag::kBucket, "key");
+  for (const std::int64_t revision : {1, 0}) {
+    add_record(records, Tag::kKey, schema::RevisionKey({revision, 0}).view());
+    add_record(records, Tag::kValue, canonical({.key = "b"}, buffer));
+  }
+  ObjectEncoder encoder;
+  std::string bytes = encoder.begin(header, {}).value();
+  bytes += encoder.block(BlockCompressor().compress(records).value());
+  overwrite(small.path(header.id), bytes + encoder.end());
+  CHECK(fails(small.keys_at({}, snaptool::single_key("a")), Code::kCorruption, "out of order"));
+}
+
+TEST_CASE("a restore counts the live keys of a base backup with deleted and re-created keys") {
+  SmallArchive small;
+  for (int i = 0; i < 100; ++i) small.put(std::to_string(i), "1");
+  for (int i = 0; i < 50; ++i) {
+    small.remove(std::to_string(i));
+    if (i % 10 == 0) small.put(std::to_string(i), "2");
+  }
+  small.close_segment();
+  small.take_base_backup();
+  small.put("new", "1");
+  small.close_segment();
+  SystemProcess process;
+  testing::MemoryLogger log;
+  const RestoreOptions options{.members = {{"", small.directory / "data"}}, .dry_run = true};
+  CHECK(restore(small.open(), process, log, options).value().moment.keys == 56);
+}
+
 TEST_CASE("members get the same cluster ID only if they are restored to the same state") {
   SmallArchive small;
   three_segments(small);

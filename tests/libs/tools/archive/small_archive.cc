@@ -123,8 +123,8 @@ Archive SmallArchive::open() {
           [this](const std::string& what) { warnings += what + "\n"; }};
 }
 
-Result<std::string> SmallArchive::keys_at(const Point& point) {
-  TRUSS_ASSIGN(snaptool::DbFile db, open_db(open(), point));
+Result<std::string> SmallArchive::keys_at(const Point& point, const snaptool::KeySet& selected) {
+  TRUSS_ASSIGN(snaptool::DbFile db, open_db(open(), point, selected));
   TRUSS_TRY(snaptool::check_pages(db));
   TRUSS_ASSIGN(const auto keys, snaptool::file_keys(db, {}, 0));
   std::string text;

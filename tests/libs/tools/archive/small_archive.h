@@ -52,7 +52,7 @@ class SmallArchive {
       int horizon, std::uint64_t keep_base_backups = 1,
       const std::function<bool()>& stop = [] { return false; });
   /// Returns the keys and values of a past state, in the form `a=1 b=2 `.
-  Result<std::string> keys_at(const Point& point = {});
+  Result<std::string> keys_at(const Point& point = {}, const snaptool::KeySet& selected = {});
   /// Returns the revision that a dry run of a restore selects.
   Result<std::int64_t> dry_run(const Point& point = {}, bool allow_outdated_auth = false);
   std::string path(const ObjectId& id) const { return join_path(store->address(), id.name()); }

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "format/crypto.h"
+#include "truss/common/check.h"
 #include "truss/common/coding.h"
 
 // An object is a preamble and frames: the header, the compressed blocks, and an empty frame.
@@ -33,17 +34,22 @@ bool decompress_block(ByteView compressed, std::string& records) {
 
 }  // namespace
 
-Result<std::string> compress_block(ByteView records) {
+BlockCompressor::BlockCompressor() : context_(ZSTD_createCCtx(), &ZSTD_freeCCtx) {
+  TRUSS_CHECK(context_ != nullptr, "failed to allocate a compression context");
+}
+
+Result<ByteView> BlockCompressor::compress(ByteView records) {
   const std::size_t bound = ZSTD_compressBound(records.size());
   if (bound >= kMaxBlockBytes)
     return fail(Code::kResourceExhausted,
                 "cannot archive a revision that contains more than 1 GiB of changes");
-  std::string buffer(bound, '\0');
-  const std::size_t size =
-      ZSTD_compress(buffer.data(), bound, records.data(), records.size(), ZSTD_CLEVEL_DEFAULT);
+  buffer_.resize(bound);
+  if (buffer_.capacity() > 4 * std::max(bound, kBlockBytes)) buffer_.shrink_to_fit();
+  const std::size_t size = ZSTD_compressCCtx(context_.get(), buffer_.data(), bound, records.data(),
+                                             records.size(), ZSTD_CLEVEL_DEFAULT);
   if (ZSTD_isError(size) != 0)
     return fail(Code::kResourceExhausted, std::string("zstd: ") + ZSTD_getErrorName(size));
-  return buffer.substr(0, size);
+  return ByteView(buffer_).substr(0, size);
 }
 
 Result<std::string> ObjectEncoder::begin(ObjectHeader header, const Key& key) {

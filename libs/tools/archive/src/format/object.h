@@ -9,6 +9,8 @@
 #include "truss/archive/object_header.h"
 #include "truss/archive/store.h"
 
+struct ZSTD_CCtx_s;
+
 // Format: an object is "TRUSSARC", a u32le version, and frames: the header, the blocks, and an
 // empty frame. A frame is a u32le length, the bytes, and SHA-256(previous digest, length, bytes).
 namespace truss::archive {
@@ -20,8 +22,18 @@ inline constexpr std::size_t kBlockBytes = 1 << 20;
 /// The largest size of a frame, and of a block's uncompressed records.
 inline constexpr std::size_t kMaxBlockBytes = 1 << 30;
 
-/// *Errors:* kResourceExhausted.
-Result<std::string> compress_block(ByteView records);
+/// Compresses blocks independently of each other, but reuses its memory.
+/// *Thread:* one, for an object and all its copies.
+class BlockCompressor {
+ public:
+  BlockCompressor();
+  /// Returns: a view that is valid until the next call. *Errors:* kResourceExhausted.
+  Result<ByteView> compress(ByteView records);
+
+ private:
+  std::shared_ptr<ZSTD_CCtx_s> context_;
+  std::string buffer_;
+};
 
 /// Encodes an object. Call begin(), then block() for each block, then end(). *Thread:* one.
 class ObjectEncoder {

@@ -6,9 +6,9 @@
 namespace truss::archive {
 namespace {
 
-/// Enough blocks to justify starting a thread that reads them.
+/// Enough blocks to justify starting a thread that reads them, and few enough to stay in the cache.
 struct BlockBatch {
-  std::array<std::string, 8> blocks;
+  std::array<std::string, 2> blocks;
   std::size_t count = 0;
 
   bool is_last() const { return count < blocks.size(); }

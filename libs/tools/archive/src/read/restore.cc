@@ -94,12 +94,13 @@ Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
 }
 
 Result<snaptool::DbFile> open_db(const Archive& archive, const Point& point,
-                                 const snaptool::Progress& progress) {
+                                 const snaptool::KeySet& keys, const snaptool::Progress& progress) {
   std::optional<snaptool::DbFile> file;
   const auto make = [&](RestorePlan& plan) -> Result<> {
     const std::string path = archive.host.scratch_path();
     const tool::Unfinished unfinished(path);
-    auto opened = write_db(plan, {plan.moment.revision}, path, progress).and_then([&] {
+    const DbShape shape{.compact_at = plan.moment.revision, .keys = keys};
+    auto opened = write_db(plan, shape, path, progress).and_then([&] {
       return snaptool::DbFile::open(archive.host.files, path);
     });
     (void)archive.host.files.remove(path);

@@ -49,6 +49,8 @@ struct DbShape {
   std::int64_t compact_at = 0;
   /// Disables authentication, keeps leases from expiring, and checks each changed key's versions.
   bool for_drill = false;
+  /// The keys whose records are written. The other records are only read and verified.
+  snaptool::KeySet keys{};
 };
 /// Writes a bolt file without free pages. Alarms are dropped, because they refer to the old
 /// members. Sets the plan's key count, and its members if no segment listed them. *Durability:* the

@@ -1,6 +1,8 @@
 #include <absl/container/flat_hash_set.h>
 
 #include <algorithm>
+#include <array>
+#include <deque>
 
 #include "format/fingerprint.h"
 #include "read/restore_plan.h"
@@ -20,7 +22,7 @@ using schema::BucketId;
 constexpr std::int64_t kDrillTtlSeconds = 86400;
 constexpr std::uint64_t kWriteBackBytes = 8 << 20;
 
-/// Counts the live keys of a base backup. It stores a 64-bit hash of each key, not the key.
+/// Counts the live keys of a base backup. It stores 8 bytes for each record, not the key.
 class KeyCounter final : public BaseBackupVisitor {
  public:
   Result<> on_bucket(ByteView name) override {
@@ -33,19 +35,15 @@ class KeyCounter final : public BaseBackupVisitor {
   }
   void add(const Event& event) {
     if (event.kv.key.empty()) return;  // The record of a bumped revision has no key.
-    const std::size_t hash = std::hash<ByteView>()(event.kv.key);
-    if (event.deleted) {
-      live_.erase(hash);
-    } else {
-      live_.insert(hash);
-    }
+    const std::uint64_t hash = std::hash<ByteView>()(event.kv.key);
+    partitions_[hash % partitions_.size()].push_back(event.deleted ? hash | kDeleted
+                                                                   : hash & ~kDeleted);
   }
 
   /// Sets the plan's key count, and warns if an earlier state was not empty but this one is.
   void finish(RestorePlan& plan) const {
     RestoredState& state = plan.moment;
-    state.keys =
-        static_cast<std::uint64_t>(std::max<std::int64_t>(std::ssize(live_) + plan.key_growth, 0));
+    state.keys = static_cast<std::uint64_t>(std::max<std::int64_t>(count() + plan.key_growth, 0));
     if (state.keys > 0) return;
     std::string advice;
     if (state.revision > 1)
@@ -60,7 +58,27 @@ class KeyCounter final : public BaseBackupVisitor {
   }
 
  private:
-  absl::flat_hash_set<std::size_t> live_;
+  static constexpr std::uint64_t kDeleted = 1;
+
+  std::int64_t count() const {
+    std::int64_t total = 0;
+    for (const auto& partition : partitions_) {
+      absl::flat_hash_set<std::uint64_t> live;
+      for (const std::uint64_t change : partition) {
+        if ((change & kDeleted) != 0) {
+          live.erase(change & ~kDeleted);
+        } else {
+          live.insert(change);
+        }
+      }
+      total += std::ssize(live);
+    }
+    return total;
+  }
+
+  /// The changes in order, each as its key's hash with the bit kDeleted. A table of all keys would
+  /// cost a cache miss for each record, whereas that of one partition fits into the cache.
+  std::array<std::deque<std::uint64_t>, 256> partitions_;
   bool in_keys_ = false;
 };
 
@@ -140,17 +158,17 @@ class DbWriter final : public BaseBackupVisitor, public SegmentVisitor {
     TRUSS_ASSIGN(const Event event, event_of_pair(key, value));
     TRUSS_TRY(advance(event));
     keys_.add(event);
-    if (shape_.for_drill && plan_.last_change.contains(map_key(event.kv.key)))
-      versions_.add_from_base_backup(event);
-    return keep(event) ? builder_.put(key, value) : Result<>();
+    const schema::Revision* last = last_change_of(event);
+    if (shape_.for_drill && last != nullptr) versions_.add_from_base_backup(event);
+    return keep(event, last) ? builder_.put(key, value) : Result<>();
   }
 
   Result<> on_event(const Event& event) override {
     TRUSS_TRY(advance(event));
-    if (shape_.for_drill && plan_.last_change.contains(map_key(event.kv.key)) &&
-        shape_.compact_at > plan_.moment.revision)
+    const schema::Revision* last = last_change_of(event);
+    if (shape_.for_drill && last != nullptr && shape_.compact_at > plan_.moment.revision)
       TRUSS_TRY(versions_.check(event));
-    if (!keep(event)) return {};
+    if (!keep(event, last)) return {};
     return builder_.put(schema::RevisionKey(event.revision, event.deleted).view(),
                         canonical(event.kv, buffer_));
   }
@@ -158,21 +176,31 @@ class DbWriter final : public BaseBackupVisitor, public SegmentVisitor {
  private:
   bool in(BucketId id) const { return bucket_ == schema::bucket_name(id); }
 
-  /// Returns whether to write the record, and tracks its lease if so. The old versions of changed
-  /// keys are dropped, as compaction would drop them, because hours of history might exceed the
-  /// member's quota.
-  bool keep(const Event& event) {
+  /// Returns null if no segment changes the event's key up to the compaction revision.
+  const schema::Revision* last_change_of(const Event& event) const {
     const auto last = plan_.last_change.find(map_key(event.kv.key));
-    if (last != plan_.last_change.end()) {
-      if (event.revision < last->second) return false;
+    return last == plan_.last_change.end() ? nullptr : &last->second;
+  }
+
+  /// Returns whether to write the record, and tracks its lease unless the record is obsolete. The
+  /// old versions of changed keys are dropped, as compaction would drop them, because hours of
+  /// history might exceed the member's quota.
+  bool keep(const Event& event, const schema::Revision* last_change) {
+    if (last_change != nullptr) {
+      if (event.revision < *last_change) return false;
       if (event.deleted && event.revision.main < shape_.compact_at) return false;
     }
     leases_.track(event);
-    return true;
+    return shape_.keys.contains(event.kv.key);
   }
 
-  /// Reports progress and starts writing the file back, after every kWriteBackBytes.
+  /// Checks the order of the records, including those that are not written. Reports progress and
+  /// starts writing the file back, after every kWriteBackBytes.
   Result<> advance(const Event& event) {
+    const std::pair position(event.revision, event.deleted);
+    if (position <= std::exchange(position_, position))
+      return fail(Code::kCorruption,
+                  "revision " + std::to_string(event.revision.main) + " is out of order");
     read_bytes_ += event.kv.key.size() + event.kv.value.size();
     if (read_bytes_ < next_report_) return {};
     next_report_ = read_bytes_ + kWriteBackBytes;
@@ -247,6 +275,8 @@ class DbWriter final : public BaseBackupVisitor, public SegmentVisitor {
   std::map<std::string, std::string> pairs_;
   int essential_buckets_ = 0;  ///< How many of `key`, `lease` and `meta` have been read so far.
   std::string buffer_;
+  /// The revision of the previous record, and whether that record is a deletion.
+  std::pair<schema::Revision, bool> position_{{-1, 0}, false};
   std::uint64_t read_bytes_ = 0;
   std::uint64_t next_report_ = 0;
 };

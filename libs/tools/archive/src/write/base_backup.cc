@@ -57,7 +57,7 @@ class BaseBackupWriter {
   }
   Result<> close_block() {
     if (stop_()) return fail(Code::kCanceled, "the upload was canceled");
-    TRUSS_ASSIGN(const std::string compressed, compress_block(records_));
+    TRUSS_ASSIGN(const ByteView compressed, compressor_.compress(records_));
     records_.clear();
     return send(encoder_.block(compressed));
   }
@@ -74,6 +74,7 @@ class BaseBackupWriter {
   bolt::Tx& tx_;
   const std::function<bool()>& stop_;
   ResidentLimit limit_;
+  BlockCompressor compressor_;
   ObjectEncoder encoder_;
   std::string records_;
   std::uint64_t sent_bytes_ = 0;

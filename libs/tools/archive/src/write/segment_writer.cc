@@ -97,7 +97,7 @@ void SegmentWriter::stamp(Time time) {
 bool SegmentWriter::full() const { return block_bytes_ >= kFullSegmentBytes; }
 
 Result<> SegmentWriter::close_block() {
-  TRUSS_ASSIGN(blocks_.emplace_back(), compress_block(records_));
+  TRUSS_ASSIGN(blocks_.emplace_back(), compressor_.compress(records_));
   block_bytes_ += blocks_.back().size();
   records_.clear();
   if (records_.capacity() > 4 * kBlockBytes) records_.shrink_to_fit();

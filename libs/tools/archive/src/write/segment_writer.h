@@ -41,7 +41,7 @@ class SegmentWriter {
   /// revision.
   void note_hash(const ClusterHash& hash);
 
-  /// Adds the next revision. *Errors:* those of compress_block().
+  /// Adds the next revision. *Errors:* those of BlockCompressor.
   Result<> add(const Change& change, Time seen);
   /// Records the digest of an already archived revision. Call it in order, before add().
   void add_revision_digest(ByteView records);
@@ -61,7 +61,7 @@ class SegmentWriter {
   /// Returns whether the open segment uses so much memory that it should be closed early.
   bool full() const;
   /// Closes the open segment, which becomes last(). Returns: its bytes.
-  /// *Errors:* those of compress_block() and ObjectEncoder.
+  /// *Errors:* those of BlockCompressor and ObjectEncoder.
   Result<std::string> close();
 
  private:
@@ -79,6 +79,7 @@ class SegmentWriter {
   std::optional<StateCheckpoint> next_state_checkpoint_;
   Time stamped_;
   std::string records_;
+  BlockCompressor compressor_;
   std::vector<std::string> blocks_;  ///< The open segment's compressed blocks.
   std::size_t block_bytes_ = 0;
 };

@@ -9,6 +9,8 @@ namespace truss::archive {
 namespace {
 
 constexpr std::size_t kBytesPerStep = 4 << 20;
+/// The kernel caches and maps aligned writes of this size much faster than small or unaligned ones.
+constexpr std::size_t kWriteBytes = 256 << 10;
 constexpr auto kSnapshotIdleTimeout = std::chrono::minutes(10);
 
 /// A file system that gives bolt one file that is already open.
@@ -71,11 +73,16 @@ Result<std::vector<Checkpoint>> newest_checkpoints(bolt::DB& db, std::int64_t re
 
 }  // namespace
 
-/// The stream ends with a SHA-256, so the last bytes stay in `unwritten_` until more arrive.
 Result<> Snapshot::append(ByteView bytes) {
   unwritten_ += bytes;
-  if (unwritten_.size() <= snap::kImageHashBytes) return {};
-  const ByteView image(unwritten_.data(), unwritten_.size() - snap::kImageHashBytes);
+  return write_multiple_of(kWriteBytes);
+}
+
+/// The stream ends with a SHA-256, so the last bytes stay in `unwritten_` until more arrive.
+Result<> Snapshot::write_multiple_of(std::size_t unit) {
+  if (unwritten_.size() < unit + snap::kImageHashBytes) return {};
+  const ByteView image(unwritten_.data(),
+                       (unwritten_.size() - snap::kImageHashBytes) / unit * unit);
   hasher_.update(image);
   TRUSS_TRY(file_->pwrite(image, size_));
   size_ += image.size();
@@ -84,6 +91,7 @@ Result<> Snapshot::append(ByteView bytes) {
 }
 
 Result<> Snapshot::finish() {
+  TRUSS_TRY(write_multiple_of(1));
   const snap::ImageHash hash = hasher_.finish();
   if (ByteView(hash.data(), hash.size()) != unwritten_)
     return fail(Code::kCorruption,

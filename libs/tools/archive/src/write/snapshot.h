@@ -1,6 +1,8 @@
 #pragma once
 
+#include <algorithm>
 #include <memory>
+#include <vector>
 
 #include "truss/bolt/bolt.h"
 #include "truss/snap/image.h"
@@ -38,9 +40,11 @@ class Snapshot {
   MonoTime taken;  ///< The snapshot contains nothing newer than this time.
 
  private:
+  Result<> write_multiple_of(std::size_t unit);
+
   std::unique_ptr<File> file_;
   std::uint64_t size_ = 0;
-  std::string unwritten_;  ///< The last 32 bytes, which may be the SHA-256.
+  std::string unwritten_;  ///< The end of the stream so far, which may include the SHA-256.
   snap::ImageHasher hasher_;
   std::unique_ptr<FileSystem> opener_;
   std::unique_ptr<bolt::DB> db_;
@@ -76,18 +80,23 @@ class SnapshotDownload {
 class ResidentLimit {
  public:
   explicit ResidentLimit(const bolt::Tx& tx) : tx_(tx) {}
-  /// Call this for each record that the scan reads. It releases the mapped pages after every second
-  /// move to another 2 MiB region.
+  /// Call this for each record that the scan reads. It releases the mapped pages when the scan
+  /// has touched more than kMaxRegions different regions of 2 MiB.
   void touched(const char* address) {
     const std::uintptr_t region = reinterpret_cast<std::uintptr_t>(address) >> 21;
-    if (region != region_ && ++regions_ % 2 == 0) tx_.drop_resident();
-    region_ = region;
+    if (std::ranges::find(regions_, region) != regions_.end()) return;
+    if (regions_.size() == kMaxRegions) {
+      tx_.drop_resident();
+      regions_.clear();
+    }
+    regions_.push_back(region);
   }
 
  private:
+  static constexpr std::size_t kMaxRegions = 4;
+
   const bolt::Tx& tx_;
-  std::uintptr_t region_ = 0;
-  std::uint64_t regions_ = 0;
+  std::vector<std::uintptr_t> regions_;
 };
 
 /// Passes each put in a database to `visit`, oldest first. *Errors:* kCorruption.

@@ -8,6 +8,7 @@
 
 #include "truss/archive/catalog.h"
 #include "truss/archive/keys.h"
+#include "truss/snaptool/key_source.h"
 #include "truss/snaptool/restore.h"
 
 // A restore starts from a base backup and applies segments (files of later changes). Both belong to
@@ -62,8 +63,10 @@ struct Restored {
 Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
                          const RestoreOptions& options, const snaptool::Progress& progress = {});
 
-/// Builds the database of a past state in an unlinked scratch file. *Errors:* those of restore().
+/// Builds the database of a past state in an unlinked scratch file. It holds only `keys`, but the
+/// whole base backup is verified. *Errors:* those of restore().
 Result<snaptool::DbFile> open_db(const Archive& archive, const Point& point,
+                                 const snaptool::KeySet& keys = {},
                                  const snaptool::Progress& progress = {});
 
 }  // namespace truss::archive
