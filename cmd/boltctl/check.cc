@@ -9,7 +9,6 @@
 #include "truss/bolt/live_check.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
-#include "truss/common/visible_text.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/situation.h"
@@ -137,36 +136,17 @@ Result<Faults> check_file(Session& session, tool::Console& console, const CheckW
   return Unexpected(moved_on(db_path(session.files, wanted.file)));
 }
 
-void show(const Faults& faults, const std::string& next, tool::Format format,
-          tool::Console& console) {
-  if (format == tool::Format::kJson) {
-    std::string text;
-    tool::JsonWriter json(text);
-    json.begin_object().field("ok", faults.count == 0).field("faults", faults.count);
-    if (faults.in_parts) json.field("checkedInParts", true);
-    json.field("hashChecked", faults.hashed).field("pageChecksums", faults.page_checksums);
-    json.key("shown").begin_array();
-    for (const std::string& fault : faults.shown) json.value(fault);
-    json.end_array().field("next", next).end_object();
-    console.out << text << "\n";
-    return;
-  }
-  if (format == tool::Format::kTable) {
-    tool::Table table(std::vector<tool::Column>{{"FAULT", "fault"}});
-    for (const std::string& fault : faults.shown) table.add({fault});
-    if (table.rows() > 0) console.out << table.box();
-  } else {
-    for (const std::string& fault : faults.shown) console.out << visible_text(fault) << "\n";
-  }
-  if (faults.count > faults.shown.size()) {
-    console.out << "... and " << faults.count - faults.shown.size() << " more\n";
-  }
-  if (faults.count == 0) {
-    console.out << "OK\n";
-  } else {
-    console.out << faults.count << (faults.count == 1 ? " error\n" : " errors\n");
-    console.out << "next: " << next << "\n";
-  }
+tool::Record report_of(const Faults& faults, const std::string& next) {
+  tool::Record record;
+  record.also("ok", faults.count == 0).also("faults", faults.count);
+  if (faults.in_parts) record.also("checkedInParts", true);
+  record.also("hashChecked", faults.hashed)
+      .also("pageChecksums", faults.page_checksums)
+      .lines("shown", faults.shown, {.column = "FAULT"});
+  if (faults.count > faults.shown.size())
+    record.line("... and " + std::to_string(faults.count - faults.shown.size()) + " more");
+  const char* const noun = faults.count == 1 ? " error" : " errors";
+  return record.line(faults.count == 0 ? "OK" : std::to_string(faults.count) + noun).next(next);
 }
 
 }  // namespace
@@ -209,7 +189,7 @@ void add_check(tool::Command& root, Session& session) {
                 ? ""
                 : waltool::advise(waltool::situation_of(session.files, {wanted->file}, finding))
                       .next;
-        show(*faults, next, session.output.format(), console);
+        console.out << report_of(*faults, next).render(session.format());
         if (faults->count == 0 && !faults->hashed && !faults->page_checksums)
           console.err
               << "boltctl: the pages have no checksums, so only the structure was checked\n";

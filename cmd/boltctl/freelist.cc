@@ -49,7 +49,6 @@ tool::Table run_list(const Census& census) {
 
 Result<int> show(Session& session, const Image& image, const FreelistWanted& wanted,
                  tool::Console& console) {
-  const tool::Format format = session.output.format();
   const Census census = census_of(session, console, image);
   if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
   const bool stored = image.meta().freelist != bolt::kNoFreelist;
@@ -60,20 +59,10 @@ Result<int> show(Session& session, const Image& image, const FreelistWanted& wan
       .add("freelist pages", "pages", census.freelist_pages)
       .add("free pages", "freePages", census.free_pages)
       .add("free bytes", "freeBytes", census.free_pages * image.page_size())
-      .add("runs", "runs", std::uint64_t{census.free_runs.size()});
-  const tool::Table table = wanted.runs ? run_list(census) : histogram(census);
-  if (format == tool::Format::kJson) {
-    std::string text;
-    tool::JsonWriter json(text);
-    json.begin_object();
-    record.write_fields(json);
-    json.key(wanted.runs ? "list" : "histogram");
-    table.write_json(json);
-    json.end_object();
-    console.out << text << "\n";
-    return tool::kFine;
-  }
-  console.out << record.render(format) << "\n" << table.render(format);
+      .add("runs", "runs", census.free_runs.size())
+      .section(wanted.runs ? "list" : "histogram",
+               wanted.runs ? run_list(census) : histogram(census), "\n");
+  console.out << record.render(session.format());
   return tool::kFine;
 }
 

@@ -1,5 +1,6 @@
 #include "session.h"
 #include "truss/bolttool/summary.h"
+#include "truss/common/join.h"
 #include "truss/schema/readable.h"
 
 namespace truss::boltctl {
@@ -10,8 +11,9 @@ struct InfoWanted {
   std::int64_t slot = -1;
 };
 
-std::string freelist_text(std::uint64_t id) {
-  return id == bolt::kNoFreelist ? "not stored" : "page " + std::to_string(id);
+tool::Cell freelist_cell(std::uint64_t id) {
+  if (id == bolt::kNoFreelist) return tool::shown_as(std::nullopt, "not stored");
+  return tool::shown_as(id, "page " + std::to_string(id));
 }
 
 std::string meta_text(const MetaPage& page) {
@@ -22,77 +24,59 @@ std::string meta_text(const MetaPage& page) {
          (m.freelist == bolt::kNoFreelist ? "" : ", freelist " + std::to_string(m.freelist));
 }
 
-void show_text(const Image& image, const std::optional<EtcdSummary>& summary, tool::Format format,
-               tool::Console& console) {
+tool::Record meta_record(const MetaPage& page) {
+  tool::Record record;
+  record.also("valid", page.meta.has_value());
+  if (!page.meta) return record.also("fault", page.fault);
+  return record.also("txid", page.meta->txid)
+      .also("root", page.meta->root)
+      .also("sequence", page.meta->sequence)
+      .also("freelist", freelist_cell(page.meta->freelist))
+      .also("highWater", page.meta->high_water);
+}
+
+tool::Record etcd_record(const EtcdSummary& s) {
+  const auto stored = [](bool is_stored, const tool::Cell& cell) {
+    return is_stored ? cell : tool::shown_as(cell, "not stored");
+  };
+  const auto ids = [](const auto& all) { return tool::shown_as(all, join_words(all, ",")); };
+  tool::Record record;
+  record.add("revision", "revision", s.revision ? tool::Cell(*s.revision) : std::nullopt);
+  if (s.finished_compact) record.add("compacted at", "compactRevision", *s.finished_compact);
+  if (s.scheduled_compact) {
+    record.add(s.scheduled_compact == s.finished_compact ? "" : "compaction in progress to",
+               "scheduledCompactRevision", *s.scheduled_compact);
+  }
+  record.add("consistent index", "consistentIndex",
+             stored(s.consistent_index.has_value(), s.consistent_index.value_or(0)));
+  if (s.term) record.add("term", "term", *s.term);
+  record.add("cluster version", "clusterVersion",
+             stored(!s.cluster_version.empty(), s.cluster_version));
+  if (!s.storage_version.empty())
+    record.add("storage version", "storageVersion", s.storage_version);
+  return record.add("members", "members", ids(s.members))
+      .also("memberIds", s.members)
+      .add("removed members", "removedMembers", ids(s.removed_members));
+}
+
+tool::Record report_of(const Image& image, const std::optional<EtcdSummary>& summary) {
   tool::Record record;
   record.add("file", "file", image.path())
       .add("file bytes", "fileBytes", image.file_bytes())
       .add("page size", "pageSize", image.page_size())
       .add("pages", "highWater", image.meta().high_water)
-      .add("meta page 0", "meta0", meta_text(image.metas()[0]))
-      .add("meta page 1", "meta1", meta_text(image.metas()[1]))
-      .add("state read", "slot", "meta page " + std::to_string(image.slot()))
+      .show("meta page 0", meta_text(image.metas()[0]))
+      .show("meta page 1", meta_text(image.metas()[1]))
+      .add("state read", "metaPage",
+           tool::shown_as(image.slot(), "meta page " + std::to_string(image.slot())))
+      .also("metas", tool::each(image.metas(), meta_record))
+      .also("txid", image.meta().txid)
       .add("root page", "root", image.meta().root)
-      .add("freelist", "freelist", freelist_text(image.meta().freelist))
-      .add("transaction", "txid", image.meta().txid);
-  if (summary) add_summary(record, *summary);
-  console.out << record.render(format);
-}
-
-void write_words(tool::JsonWriter& json, const char* key, const std::vector<std::string>& words) {
-  json.key(key).begin_array();
-  for (const std::string& word : words) json.value(word);
-  json.end_array();
-}
-
-void write_meta_json(tool::JsonWriter& json, const MetaPage& page) {
-  json.begin_object().field("valid", page.meta.has_value());
-  if (page.meta) {
-    const bolt::Meta& m = *page.meta;
-    json.field("txid", m.txid).field("root", m.root).field("sequence", m.sequence);
-    json.key("freelist");
-    m.freelist == bolt::kNoFreelist ? json.null() : json.value(m.freelist);
-    json.field("highWater", m.high_water);
-  } else {
-    json.field("fault", page.fault);
-  }
-  json.end_object();
-}
-
-void write_etcd(tool::JsonWriter& json, const EtcdSummary& s) {
-  json.key("etcd").begin_object().key("revision");
-  s.revision ? json.value(*s.revision) : json.null();
-  if (s.finished_compact) json.field("compactRevision", *s.finished_compact);
-  if (s.scheduled_compact) json.field("scheduledCompactRevision", *s.scheduled_compact);
-  json.field("consistentIndex", s.consistent_index.value_or(0));
-  if (s.term) json.field("term", *s.term);
-  json.field("clusterVersion", s.cluster_version);
-  if (!s.storage_version.empty()) json.field("storageVersion", s.storage_version);
-  write_words(json, "members", s.members);
-  write_words(json, "memberIds", s.members);
-  write_words(json, "removedMembers", s.removed_members);
-  json.end_object();
-}
-
-void show_json(const Image& image, const std::optional<EtcdSummary>& summary,
-               tool::Console& console) {
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object()
-      .field("file", image.path())
-      .field("fileBytes", image.file_bytes())
-      .field("pageSize", image.page_size())
-      .field("highWater", image.meta().high_water)
-      .field("metaPage", image.slot());
-  json.key("metas").begin_array();
-  for (const MetaPage& page : image.metas()) write_meta_json(json, page);
-  json.end_array().field("txid", image.meta().txid).field("root", image.meta().root);
-  json.key("freelist");
-  const std::uint64_t freelist = image.meta().freelist;
-  freelist == bolt::kNoFreelist ? json.null() : json.value(freelist);
-  if (summary) write_etcd(json, *summary);
-  json.end_object();
-  console.out << text << "\n";
+      .add("freelist", "freelist", freelist_cell(image.meta().freelist))
+      .show("transaction", image.meta().txid);
+  if (!summary) return record;
+  const tool::Record etcd = etcd_record(*summary);
+  return record.also("etcd", etcd).show(etcd);
 }
 
 }  // namespace
@@ -113,11 +97,7 @@ void add_info(tool::Command& root, Session& session) {
                                   << "boltctl: the revision is unknown: "
                                   << schema::with_revisions(summary->revision.error().message)
                                   << "\n";
-                            if (session.output.format() == tool::Format::kJson) {
-                              show_json(image, summary, console);
-                            } else {
-                              show_text(image, summary, session.output.format(), console);
-                            }
+                            console.out << report_of(image, summary).render(session.format());
                             return tool::kFine;
                           },
                           {.slot = static_cast<int>(wanted->slot)});

@@ -94,22 +94,8 @@ void write_element(tool::JsonWriter& json, const ShownPage& page, const PageElem
   json.end_object();
 }
 
-void write_free_pages(tool::JsonWriter& json, const ShownPage& page) {
-  const auto list = bolt::read_freelist(page.image.view(), page.id);
-  if (!list) {
-    json.field("fault", list.error().message);
-    return;
-  }
-  json.key("freePages").begin_array();
-  for (const std::uint64_t id : list->ids) json.value(id);
-  json.end_array();
-}
-
-void print_json(const ShownPage& page, bool hex, std::ostream& out) {
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object()
-      .field("id", page.id)
+void write_page(tool::JsonWriter& json, const ShownPage& page, bool hex) {
+  json.field("id", page.id)
       .field("offset", page.id * page.image.page_size())
       .field("type", type_name(page.header.flags))
       .field("items", page.header.count)
@@ -117,41 +103,25 @@ void print_json(const ShownPage& page, bool hex, std::ostream& out) {
       .field("headerId", page.header.id)
       .field("use", page.use)
       .field("bucket", shown_path(page.path));
-  if (page.has_freelist()) write_free_pages(json, page);
+  if (page.has_freelist()) {
+    const auto list = bolt::read_freelist(page.image.view(), page.id);
+    list ? json.field("freePages", list->ids) : json.field("fault", list.error().message);
+  }
   if (page.has_elements()) {
     json.key("elements").begin_array();
     for (std::uint32_t i = 0; i < page.count(); ++i) write_element(json, page, page.element(i));
     json.end_array();
   }
   if (hex) json.field("hex", to_hex({page.image.page_bytes(page.id), page.image.page_size()}));
-  json.end_object();
-  out << text << "\n";
 }
 
-/// The elements of all pages in one box.
-class ElementTable {
- public:
-  explicit ElementTable(std::ostream& out) : out_(out) {}
-
-  void add(const ShownPage& page) {
-    const std::string type = type_name(page.header.flags);
-    if (!page.has_elements()) table_.add({page.id, type, page.use, std::string(), std::string()});
-    for (std::uint32_t i = 0; page.has_elements() && i < page.count(); ++i) {
-      table_.add({page.id, type, page.use, std::to_string(i), element_text(page, page.element(i))});
-    }
-  }
-  void finish() { table_.finish(); }
-
- private:
-  std::ostream& out_;
-  tool::TableStream table_{out_,
-                           {{"PAGE", "page"},
-                            {"TYPE", "type"},
-                            {"USE", "use"},
-                            {"ELEMENT", "element"},
-                            {"CONTENT", "content"}},
-                           tool::Format::kTable};
-};
+/// The table format has the elements of all pages in one box.
+void add_rows(tool::TableStream& table, const ShownPage& page) {
+  const std::string type = type_name(page.header.flags);
+  if (!page.has_elements()) table.add({page.id, type, page.use, "", ""});
+  for (std::uint32_t i = 0; page.has_elements() && i < page.count(); ++i)
+    table.add({page.id, type, page.use, std::to_string(i), element_text(page, page.element(i))});
+}
 
 /// The pages named, or all but overflow pages, which belong to the one before.
 Result<std::vector<std::uint64_t>> wanted_ids(const Image& image, Places& places,
@@ -177,13 +147,15 @@ Result<int> show_pages(Session& session, const Image& image, const PageWanted& w
   TRUSS_ASSIGN(const auto shown, wanted.forms.open(session, console));
   Places places(image, [&] { return census_of(session, console, image); });
   TRUSS_ASSIGN(const std::vector<std::uint64_t> ids, wanted_ids(image, places, wanted));
-  ElementTable table(console.out);
+  tool::TableStream table(
+      console.out, {{"PAGE", ""}, {"TYPE", ""}, {"USE", ""}, {"ELEMENT", ""}, {"CONTENT", ""}},
+      format);
   for (const std::uint64_t id : ids) {
     const ShownPage page(image, places.of(id), id, shown);
     if (format == tool::Format::kTable) {
-      table.add(page);
+      add_rows(table, page);
     } else if (format == tool::Format::kJson) {
-      print_json(page, wanted.hex, console.out);
+      console.out << tool::json_line([&](auto& json) { write_page(json, page, wanted.hex); });
     } else {
       print_text(page, wanted.hex, console.out);
     }

@@ -40,26 +40,20 @@ Result<PageElement> find_element(const ShownPage& page, const std::string& item)
   return e;
 }
 
-void print_item_json(const ShownPage& page, const PageElement& e, const ItemWanted& wanted,
-                     std::ostream& out) {
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object().field("page", page.id).field("index", e.index);
-  if (!wanted.value_only) json.bytes("key", e.kv.key);
-  if (!wanted.key_only) write_element_value(json, page, e);
-  json.end_object();
-  out << text << "\n";
-}
-
 void print_item(const ShownPage& page, const PageElement& e, const ItemWanted& wanted,
                 tool::Format format, std::ostream& out) {
-  if (format == tool::Format::kJson) return print_item_json(page, e, wanted, out);
+  if (format == tool::Format::kJson) {
+    out << tool::json_line([&](tool::JsonWriter& json) {
+      json.field("page", page.id).field("index", e.index);
+      if (!wanted.value_only) json.bytes("key", e.kv.key);
+      if (!wanted.key_only) write_element_value(json, page, e);
+    });
+    return;
+  }
   const std::string key = wanted.value_only ? "" : pair_text(page.path, e.kv).key;
   const std::string value = wanted.key_only ? "" : element_value(page, e);
   if (format == tool::Format::kTable) {
-    tool::Table table({{"key", "key"}, {"value", "value"}});
-    table.add({key, value});
-    out << table.box();
+    out << tool::render_rows({tool::Record().show("key", key).show("value", value)}, format);
     return;
   }
   out << key << (wanted.key_only || wanted.value_only ? "" : "  ") << value << "\n";

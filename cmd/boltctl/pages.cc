@@ -28,16 +28,13 @@ class PageList {
     const PageHeader header(image_.page_bytes(id));
     const std::string bucket = tree ? shown_path(census_.buckets[census_.owner[id]].path) : "";
     if (format_ == tool::Format::kJson) {
-      std::string text;
-      tool::JsonWriter json(text);
-      json.begin_object().field("id", id).field("type", use);
-      if (tree) {
+      out_ << tool::json_line([&](tool::JsonWriter& json) {
+        json.field("id", id).field("type", use);
+        if (!tree) return;
         json.field("items", header.count)
             .field("overflow", header.overflow)
             .field("bucket", bucket);
-      }
-      json.end_object();
-      out_ << text << "\n";
+      });
       return;
     }
     const std::string name = tree && bucket.empty() ? "(top level)" : bucket;

@@ -5,7 +5,7 @@
 //    the revisions that are still missing. Salvaged::missing is set for every etcd database.
 // 3. Unless the input is replaced in place, seal() turns an etcd database into a snapshot.
 // 4. A result that may lack records gets a mark, which `walctl repair --backup` reads.
-// The other functions format the report: write_*() as JSON, and the rest as text.
+// report_of() and the add_*() functions describe the result.
 
 #include <algorithm>
 #include <string>
@@ -19,7 +19,6 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/file_system.h"
 #include "truss/common/join.h"
-#include "truss/common/visible_text.h"
 #include "truss/schema/history.h"
 #include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
@@ -67,33 +66,39 @@ std::string keys_text(const AffectedKeys& keys) {
   return out.empty() ? "none" : std::to_string(keys.named.size()) + ":" + out;
 }
 
-void write_findings(tool::JsonWriter& json, const Salvaged& salvaged) {
+void add_findings(tool::Record& record, const Salvaged& salvaged) {
   constexpr const char* kHashNames[] = {"none", "valid", "wrong"};
-  json.field("hash", kHashNames[static_cast<int>(salvaged.hash)]).key("damage").begin_array();
-  for (const std::string& line : salvaged.damage) json.value(line);
   const AffectedKeys keys = salvaged.affected_keys();
-  json.end_array().key("affectedKeys").begin_array();
-  for (const std::string& key : keys.named) json.begin_object().bytes("key", key).end_object();
-  json.end_array()
-      .field("affectedKeysUnknown", !keys.unknown.empty())
-      .field("affectedKeysReason", keys.unknown);
+  record.also("hash", kHashNames[static_cast<int>(salvaged.hash)])
+      .show("keys that may be affected", keys_text(keys))
+      .lines("damage", salvaged.damage)
+      .also("affectedKeys", tool::Cell::of_keys({keys.named.begin(), keys.named.end()}))
+      .also("affectedKeysUnknown", !keys.unknown.empty())
+      .also("affectedKeysReason", keys.unknown);
 }
 
 /// Adds the replayed WAL entries, and the revisions that are still missing, to the report.
 void add_history(tool::Record& record, const Salvaged& salvaged) {
   if (!salvaged.missing) return;
   const waltool::Refill& refilled = salvaged.refilled;
-  if (refilled.first.value() > 0)
-    record.add(
-        "entries replayed from the WAL", "refilled",
-        std::to_string(refilled.first.value()) + " to " + std::to_string(refilled.last.value()));
-  if (!refilled.why_not.empty())
-    record.add(refilled.first.value() > 0 ? "reason other entries were not replayed"
-                                          : "reason the WAL was not replayed",
-               "notRefilled", refilled.why_not);
+  const std::uint64_t first = refilled.first.value(), through = refilled.last.value();
+  const char* const reason =
+      first > 0 ? "reason other entries were not replayed" : "reason the WAL was not replayed";
+  if (first > 0)
+    record.show("entries replayed from the WAL",
+                std::to_string(first) + " to " + std::to_string(through));
+  record.also("refilledFrom", first)
+      .also("refilledThrough", through)
+      .add(refilled.why_not.empty() ? "" : reason, "notRefilled", refilled.why_not)
+      .also("missingRevisions",
+            tool::Cell::of_each(salvaged.missing->revisions, [](const auto& range) {
+              const auto& [from, to] = range;
+              return std::vector{from, to};
+            }));
   std::string missing = waltool::revision_ranges_text(salvaged.missing->revisions);
   const std::int64_t last = salvaged.last_known();
   if (salvaged.end_unknown()) {
+    record.also("unknownAfter", last);
     if (salvaged.missing->revisions.empty()) missing += " in the recovered range";
     missing +=
         "; any revisions after " + std::to_string(last) +
@@ -104,23 +109,10 @@ void add_history(tool::Record& record, const Salvaged& salvaged) {
       missing += " (the database reached at least revision " +
                  std::to_string(salvaged.report.named_revision) + ")";
   }
-  record.add("revisions missing", "missing", missing);
-}
-
-void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
-  if (!salvaged.missing) return;
-  json.field("refilledFrom", salvaged.refilled.first.value())
-      .field("refilledThrough", salvaged.refilled.last.value())
-      .field("notRefilled", salvaged.refilled.why_not);
-  json.key("missingRevisions").begin_array();
-  for (const auto& [first, last] : salvaged.missing->revisions)
-    json.begin_array().value(first).value(last).end_array();
-  json.end_array();
-  if (salvaged.end_unknown()) json.field("unknownAfter", salvaged.last_known());
-  json.key("keysLackingVersions").begin_array();
-  for (const std::string& key : salvaged.missing->keys)
-    json.begin_object().bytes("key", key).end_object();
-  json.end_array().field("keyCount", salvaged.missing->key_count);
+  const auto& keys = salvaged.missing->keys;
+  record.show("revisions missing", missing)
+      .also("keysLackingVersions", tool::Cell::of_keys({keys.begin(), keys.end()}))
+      .also("keyCount", salvaged.missing->key_count);
 }
 
 tool::Record summary(const Salvaged& salvaged) {
@@ -153,78 +145,55 @@ std::string rename_command(const Salvaged& salvaged) {
                              "--as", "NAME", "--in-place"});
 }
 
-/// Prints the buckets whose names had to be guessed, and those that hold pairs of unknown origin.
-void print_guesses(const Salvaged& salvaged, std::ostream& out) {
+/// Adds the buckets whose names had to be guessed, and those that hold pairs of unknown origin.
+void add_guesses(tool::Record& record, const Salvaged& salvaged) {
   const SalvageReport& r = salvaged.report;
+  const std::vector<std::string> guessed = tool::each(r.guessed, tool::printable);
   if (r.homeless) {
-    out << "no valid root bucket was found"
-        << (r.guessed.empty() ? "" : "; boltctl had to guess these top-level buckets:");
-    for (const std::string& name : r.guessed) out << " " << tool::printable(name);
-    out << "\n";
+    record.line("no valid root bucket was found" +
+                (guessed.empty() ? ""
+                                 : "; boltctl had to guess these top-level buckets: " +
+                                       join_words(guessed, " ")));
   }
-  for (const auto& apart : r.apart) {
-    out << "bucket " << apart.bucket << ": " << apart.pairs << " key-value pairs of unknown origin"
-        << (apart.by_page ? ", in one nested bucket per page" : "")
-        << "; their original bucket cannot be determined, and they may be deleted data\n";
-  }
+  record.also("guessedBuckets", guessed)
+      .list(
+          "apart", tool::each(r.apart, [](const auto& apart) {
+            return tool::Record()
+                .also("bucket", apart.bucket)
+                .also("pairs", apart.pairs)
+                .also("byPage", apart.by_page)
+                .line("bucket " + apart.bucket + ": " + std::to_string(apart.pairs) +
+                      " key-value pairs of unknown origin" +
+                      (apart.by_page ? ", in one nested bucket per page" : "") +
+                      "; their original bucket cannot be determined, and they may be deleted data");
+          }));
   const std::string rename = rename_command(salvaged);
-  if (!rename.empty()) out << "to rename a recovered bucket: " << rename << "\n";
+  if (!rename.empty()) record.line("to rename a recovered bucket: " + rename);
+  record.also("rename", rename);
 }
 
-void write_guesses(tool::JsonWriter& json, const Salvaged& salvaged) {
-  json.key("guessedBuckets").begin_array();
-  for (const std::string& name : salvaged.report.guessed) json.value(tool::printable(name));
-  json.end_array().key("apart").begin_array();
-  for (const auto& apart : salvaged.report.apart)
-    json.begin_object()
-        .field("bucket", apart.bucket)
-        .field("pairs", apart.pairs)
-        .field("byPage", apart.by_page)
-        .end_object();
-  json.end_array().field("rename", rename_command(salvaged));
-}
-
-void show(const Salvaged& salvaged, const waltool::Advice& advice, tool::Format format,
-          tool::Console& console) {
+tool::Record report_of(const Salvaged& salvaged, const waltool::Advice& advice) {
   const SalvageReport& r = salvaged.report;
-  if (format != tool::Format::kJson) {
-    tool::Record record = summary(salvaged);
-    add_history(record, salvaged);
-    record.add("keys that may be affected", "affected", keys_text(salvaged.affected_keys()));
-    console.out << record.render(format);
-    for (const std::string& line : salvaged.damage) console.out << visible_text(line) << "\n";
-    for (const auto& note : r.notes) {
-      console.out << "page " << note.page;
-      if (!note.bucket.empty()) console.out << ", bucket " << note.bucket;
-      console.out << ": " << visible_text(note.what) << "\n";
-    }
-    if (r.notes_left_out > 0) console.out << "... and " << r.notes_left_out << " more\n";
-    print_guesses(salvaged, console.out);
-    console.out << advice.lines();
-    return;
-  }
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object();
-  summary(salvaged).write_fields(json);
-  write_history(json, salvaged);
-  write_findings(json, salvaged);
-  write_guesses(json, salvaged);
-  json.key("notes").begin_array();
-  for (const auto& note : r.notes) {
-    json.begin_object()
-        .field("page", note.page)
-        .field("bucket", note.bucket)
-        .field("what", note.what);
-    json.end_object();
-  }
-  json.end_array()
-      .field("notesLeftOut", r.notes_left_out)
-      .field("homeless", r.homeless)
-      .field("advice", join_words(advice.notes, "\n"))
-      .field("next", advice.next)
-      .end_object();
-  console.out << text << "\n";
+  const auto notes = tool::each(r.notes, [](const auto& note) {
+    return tool::Record()
+        .also("page", note.page)
+        .also("bucket", note.bucket)
+        .also("what", note.what)
+        .line("page " + std::to_string(note.page) +
+              (note.bucket.empty() ? "" : ", bucket " + note.bucket) + ": " + note.what);
+  });
+  tool::Record record = summary(salvaged);
+  add_history(record, salvaged);
+  add_findings(record, salvaged);
+  record.list("", notes);
+  if (r.notes_left_out > 0) record.line("... and " + std::to_string(r.notes_left_out) + " more");
+  add_guesses(record, salvaged);
+  return record.also("notes", notes)
+      .also("notesLeftOut", r.notes_left_out)
+      .also("homeless", r.homeless)
+      .also("advice", join_words(advice.notes, "\n"))
+      .also("next", advice.next)
+      .verbatim(advice.lines());
 }
 
 /// Returns the advice after a salvage, or none after a dry run, which leaves `made` empty. A
@@ -333,7 +302,8 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
         << " keys of the missing revisions. If one of them was deleted before the last compaction, "
            "for example by an unreadable entry, that key may exist again\n";
   }
-  show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
+  console.out
+      << report_of(salvaged, next_of(session, arguments, salvaged)).render(session.format());
   // Naming the database file accepts that a WAL which was not found is left out.
   const bool is_alone =
       !salvaged.has_log && !session.files.stat(arguments.file).value_or(FileInfo()).directory;

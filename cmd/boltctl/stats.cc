@@ -26,36 +26,20 @@ std::string name_of(const BucketUse& use) {
   return use.path.empty() ? "(top level)" : shown_path(use.path);
 }
 
-tool::Table bucket_table(const Census& census) {
-  tool::Table table({{"bucket", "bucket"},
-                     {"kind", "kind"},
-                     {"root", "root"},
-                     {"sequence", "sequence"},
-                     {"pairs", "pairs"},
-                     {"buckets", "buckets"},
-                     {"levels", "levels"},
-                     {"pages", "pages"},
-                     {"key bytes", "keyBytes"},
-                     {"value bytes", "valueBytes"}});
-  for (const BucketUse& use : census.buckets) {
-    table.add({name_of(use), std::string(use.root == 0 ? "inline" : "paged"), use.root,
-               use.sequence, use.pairs, use.buckets, std::int64_t{use.levels}, use.pages(),
-               use.key_bytes, use.value_bytes});
-  }
-  return table;
-}
-
-/// The same table without the columns about storage, which a narrow terminal has no space for.
-tool::Table narrow_bucket_table(const Census& census) {
-  tool::Table table({{"bucket", ""},
-                     {"pairs", ""},
-                     {"buckets", ""},
-                     {"pages", ""},
-                     {"key bytes", ""},
-                     {"value bytes", ""}});
-  for (const BucketUse& use : census.buckets)
-    table.add({name_of(use), use.pairs, use.buckets, use.pages(), use.key_bytes, use.value_bytes});
-  return table;
+/// A `narrow` terminal has no space for the columns about storage.
+tool::Record bucket_row(const BucketUse& use, bool narrow) {
+  const auto if_wide = [narrow](const char* title) { return narrow ? "" : title; };
+  return tool::Record()
+      .add("bucket", "bucket", name_of(use))
+      .add(if_wide("kind"), "kind", use.root == 0 ? "inline" : "paged")
+      .add(if_wide("root"), "root", use.root)
+      .add(if_wide("sequence"), "sequence", use.sequence)
+      .add("pairs", "pairs", use.pairs)
+      .add("buckets", "buckets", use.buckets)
+      .add(if_wide("levels"), "levels", use.levels)
+      .add("pages", "pages", use.pages())
+      .add("key bytes", "keyBytes", use.key_bytes)
+      .add("value bytes", "valueBytes", use.value_bytes);
 }
 
 std::uint64_t longest(const std::vector<bolt::Run>& runs) {
@@ -64,14 +48,11 @@ std::uint64_t longest(const std::vector<bolt::Run>& runs) {
   return most;
 }
 
-tool::Record totals(const Image& image, const Census& census, tool::Format format) {
+tool::Record totals(const Image& image, const Census& census) {
   const TreeTotals t(census);
   const std::uint64_t room = (t.leaf + t.branch + t.overflow) * image.page_size();
   // Without a stored freelist, the pages below a corrupt page look like free pages.
-  const auto if_known = [&](std::uint64_t count) {
-    return census.faults == 0 || format == tool::Format::kJson ? tool::Cell(count)
-                                                               : std::string("unknown");
-  };
+  const auto if_known = [&](std::uint64_t n) { return tool::known_if(census.faults == 0, n); };
   tool::Record record;
   record.add("file bytes", "fileBytes", image.file_bytes())
       .add("page size", "pageSize", image.page_size())
@@ -123,7 +104,7 @@ void add_stats(tool::Command& root, Session& session) {
   add(root.command("stats", "show page counts, page fill and free space for the entire file")
           .example("See how much space `boltctl compact` would reclaim:", "boltctl stats db"),
       session, [&session](const Image& image, const Census& census, const tool::Console&) {
-        return totals(image, census, session.output.format()).render(session.output.format());
+        return totals(image, census).render(session.output.format());
       });
   add(root.command("buckets",
                    "list all buckets, including nested ones, with their key counts and sizes")
@@ -132,8 +113,9 @@ void add_stats(tool::Command& root, Session& session) {
       session, [&session](const Image&, const Census& census, const tool::Console& console) {
         constexpr std::size_t kFullWidth = 120;
         const bool narrow = !session.json() && console.columns > 0 && console.columns < kFullWidth;
-        return (narrow ? narrow_bucket_table(census) : bucket_table(census))
-            .render(session.output.format());
+        tool::Table table(bucket_row({}, narrow).columns());
+        for (const BucketUse& use : census.buckets) table.add(bucket_row(use, narrow).cells());
+        return table.render(session.format());
       });
 }
 

@@ -18,30 +18,6 @@ struct TopWanted {
 
 constexpr std::uint64_t kRowsOfOneTable = 20;
 
-std::string json_of(const std::vector<UsageRow>& rows, const Image& image,
-                    const SpaceTotals& totals, bool revisions) {
-  std::uint64_t sum = 0;
-  for (const UsageRow& row : rows) sum += row.weight.total();
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object().field("fileBytes", image.file_bytes()).field("sum", sum);
-  if (revisions)
-    json.field("leases", totals.leases).field("leasesWithoutKeys", totals.leases_without_keys);
-  json.key("rows").begin_array();
-  for (const auto& [name, w, is_data] : rows) {
-    json.begin_object().field("name", name).field("bytes", w.total());
-    if (revisions) {
-      json.field("liveBytes", w.live).field("historyBytes", w.history);
-      json.field("keys", w.keys).field("revisions", w.revisions);
-    } else {
-      json.field("pairs", w.keys);
-    }
-    json.end_object();
-  }
-  json.end_array().end_object();
-  return text + "\n";
-}
-
 /// A table aligns only numbers to the right, so sizes and their titles get a fixed width.
 std::string size_column(const std::string& text) {
   constexpr std::size_t kWidth = 9;
@@ -50,11 +26,11 @@ std::string size_column(const std::string& text) {
 
 std::string size_cell(std::uint64_t bytes) { return size_column(binary_size_text(bytes)); }
 
-std::string totals_text(const SpaceTotals& totals, const Image& image, tool::Format format) {
+tool::Record totals_record(const SpaceTotals& totals, const Image& image) {
   tool::Record record;
-  record.add("file size", "", size_cell(image.file_bytes()));
+  record.show("file size", size_cell(image.file_bytes()));
   const auto add = [&](const char* title, std::uint64_t bytes, const std::string& meaning) {
-    record.add(title, "", size_cell(bytes) + "  " + meaning);
+    record.show(title, size_cell(bytes) + "  " + meaning);
   };
   add("live", totals.keys.live,
       "the current values of " + std::to_string(totals.keys.keys) + " keys");
@@ -66,45 +42,71 @@ std::string totals_text(const SpaceTotals& totals, const Image& image, tool::For
   if (totals.preallocated > 0)
     add("preallocated", totals.preallocated, "beyond the last page in use");
   if (totals.leases > 0)
-    record.add("leases", "",
-               size_column(std::to_string(totals.leases)) + "  " +
-                   std::to_string(totals.leases_without_keys) + " of them have no keys");
-  return record.render(format);
+    record.show("leases", size_column(std::to_string(totals.leases)) + "  " +
+                              std::to_string(totals.leases_without_keys) + " of them have no keys");
+  return record;
 }
 
-std::string revisions_text(const SpaceUsage& usage, const UsageOptions& options,
-                           tool::Format format) {
-  const std::string title = options.by == "versions" ? "key" : options.by;
-  tool::Table table({{size_column("size"), ""},
-                     {size_column("live"), ""},
-                     {size_column("history"), ""},
-                     {"keys", ""},
-                     {"revisions", ""},
-                     {title, ""}});
-  for (const auto& [name, w, is_data] : usage.rows(options)) {
-    if (is_data)
-      table.add({size_cell(w.total()), size_cell(w.live), size_cell(w.history), w.keys, w.revisions,
-                 name});
+tool::Record row_record(const UsageRow& row, const std::string& by) {
+  const Weight& w = row.weight;
+  tool::Record record;
+  const auto add_size = [&](const char* title, const char* key, std::uint64_t bytes) {
+    record.add(size_column(title), key, tool::shown_as(bytes, size_cell(bytes)));
+  };
+  record.also("name", row.name);
+  add_size("size", "bytes", w.total());
+  if (by == "bucket") return record.add("pairs", "pairs", w.keys).show(by, row.name);
+  add_size("live", "liveBytes", w.live);
+  add_size("history", "historyBytes", w.history);
+  record.add("keys", "keys", w.keys).add("revisions", "revisions", w.revisions);
+  return record.show(by == "versions" ? "key" : by, row.name);
+}
+
+/// Unless the rows are buckets, the table omits the overhead, which the totals show.
+tool::Table usage_table(const SpaceUsage& usage, const UsageOptions& options) {
+  tool::Table table(row_record({}, options.by).columns());
+  for (const UsageRow& row : usage.rows(options))
+    if (row.is_data || options.by == "bucket") table.add(row_record(row, options.by).cells());
+  return table;
+}
+
+/// The rows for scripts are one flat list that adds up to the size of the file.
+tool::Record script_report(const SpaceUsage& usage, const Image& image,
+                           const UsageOptions& options) {
+  std::vector<UsageRow> rows = usage.rows(options);
+  std::uint64_t sum = 0;
+  for (const UsageRow& row : rows) sum += row.weight.total();
+  tool::Record record;
+  record.also("fileBytes", image.file_bytes()).also("sum", sum);
+  if (options.by != "bucket") {
+    record.also("leases", usage.totals().leases)
+        .also("leasesWithoutKeys", usage.totals().leases_without_keys);
   }
-  return "\n" + table.render(format);
+  record.also("rows", tool::Cell::of_each(std::move(rows), [by = options.by](const UsageRow& row) {
+                return row_record(row, by);
+              }));
+  return record;
 }
 
-std::string buckets_text(const std::vector<UsageRow>& rows, const Image& image,
-                         tool::Format format) {
-  tool::Table table({{size_column("size"), ""}, {"pairs", ""}, {"bucket", ""}});
-  for (const UsageRow& row : rows)
-    table.add({size_cell(row.weight.total()), row.weight.keys, row.name});
-  return table.render(format) + "file size: " + binary_size_text(image.file_bytes()) + "\n";
-}
-
-/// Returns the largest prefixes, keys and leases.
-std::string overview_text(const SpaceUsage& usage, const TopWanted& wanted, tool::Format format) {
+/// Without --by, people see the largest prefixes, keys and leases.
+tool::Record report_of(const SpaceUsage& usage, const Image& image, const TopWanted& wanted,
+                       const UsageOptions& options) {
+  if (wanted.by == "bucket") {
+    return tool::Record()
+        .section("", usage_table(usage, options))
+        .line("file size: " + binary_size_text(image.file_bytes()));
+  }
+  tool::Record record = totals_record(usage.totals(), image);
+  const auto add = [&](const UsageOptions& part) {
+    record.section("", usage_table(usage, part), "\n");
+  };
   constexpr std::uint64_t kPrefixRows = 10, kOtherRows = 5;
-  std::string out =
-      revisions_text(usage, {"prefix", wanted.rows.value_or(kPrefixRows), wanted.depth}, format) +
-      revisions_text(usage, {"key", wanted.rows.value_or(kOtherRows)}, format);
-  if (!usage.has_leases()) return out;
-  return out + revisions_text(usage, {"lease", wanted.rows.value_or(kOtherRows)}, format);
+  add(wanted.by.empty() ? UsageOptions{"prefix", wanted.rows.value_or(kPrefixRows), wanted.depth}
+                        : options);
+  if (!wanted.by.empty()) return record;
+  add({"key", wanted.rows.value_or(kOtherRows)});
+  if (usage.has_leases()) add({"lease", wanted.rows.value_or(kOtherRows)});
+  return record;
 }
 
 /// Returns the report, and sets `code` to kFoundWrong if its figures omit corrupt records.
@@ -128,15 +130,9 @@ Result<std::string> top_of(Session& session, const Image& image, TopWanted wante
   }
   UsageOptions options{wanted.by.empty() ? "prefix" : wanted.by,
                        wanted.rows.value_or(kRowsOfOneTable), wanted.depth};
-  if (session.json()) {
-    options.depth = wanted.depth.value_or(1);
-    return json_of(usage.rows(options), image, usage.totals(), revisions);
-  }
-  const tool::Format format = session.format();
-  if (!revisions) return buckets_text(usage.rows(options), image, format);
-  return totals_text(usage.totals(), image, format) +
-         (wanted.by.empty() ? overview_text(usage, wanted, format)
-                            : revisions_text(usage, options, format));
+  if (!session.json()) return report_of(usage, image, wanted, options).render(session.format());
+  options.depth = wanted.depth.value_or(1);
+  return script_report(usage, image, options).render(session.format());
 }
 
 /// A member that goes on committing may reuse pages of the state that is read: the best of a few

@@ -1,6 +1,5 @@
 #include "truss/bolttool/summary.h"
 
-#include "truss/common/join.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
 #include "truss/schema/membership.h"
@@ -31,23 +30,6 @@ Result<std::optional<EtcdSummary>> read_summary(const Image& image) {
   for (const raft::NodeId id : membership.removed)
     out.removed_members.push_back(schema::member_key(id));
   return out;
-}
-
-void add_summary(tool::Record& record, const EtcdSummary& s) {
-  record.add("revision", "revision", s.revision ? tool::Cell(*s.revision) : std::string("unknown"));
-  if (s.finished_compact) record.add("compacted at", "compactRevision", *s.finished_compact);
-  if (s.scheduled_compact && s.scheduled_compact != s.finished_compact) {
-    record.add("compaction in progress to", "scheduledCompactRevision", *s.scheduled_compact);
-  }
-  record.add("consistent index", "consistentIndex",
-             s.consistent_index ? tool::Cell(*s.consistent_index) : std::string("not stored"));
-  if (s.term) record.add("term", "term", *s.term);
-  record.add("cluster version", "clusterVersion",
-             s.cluster_version.empty() ? "not stored" : s.cluster_version);
-  if (!s.storage_version.empty())
-    record.add("storage version", "storageVersion", s.storage_version);
-  record.add("members", "members", join_words(s.members, ","));
-  record.add("removed members", "removedMembers", join_words(s.removed_members, ","));
 }
 
 }  // namespace truss::bolttool

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "truss/bolttool/image.h"
-#include "truss/tool/report.h"
 
 namespace truss::bolttool {
 
@@ -25,7 +24,5 @@ struct EtcdSummary {
 
 /// nullopt unless the file has etcd's buckets `key` and `meta`. Errors: kCorruption.
 Result<std::optional<EtcdSummary>> read_summary(const Image& image);
-
-void add_summary(tool::Record& record, const EtcdSummary& summary);
 
 }  // namespace truss::bolttool
