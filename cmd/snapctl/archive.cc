@@ -34,10 +34,10 @@ struct ArchiveArguments {
 
 std::string log_line(const Session& session, bool warning, const std::string& message) {
   const std::string time = archive::time_text(archive::time_now(session.clock));
-  if (!session.json()) return time + (warning ? " warning: " : " ") + message + "\n";
-  return json_line([&](tool::JsonWriter& json) {
-    json.field("level", warning ? "warn" : "info").field("ts", time).field("msg", message);
-  });
+  tool::Record record;
+  record.also("level", warning ? "warn" : "info").also("ts", time).also("msg", message);
+  return record.verbatim(time + (warning ? " warning: " : " ") + message + "\n")
+      .render(session.format());
 }
 
 std::string host_name() {

@@ -7,6 +7,7 @@
 #include "truss/common/json_writer.h"
 #include "truss/common/parse_number.h"
 #include "truss/net/server.h"
+#include "truss/tool/report.h"
 #include "truss/tool/systemd.h"
 
 namespace truss::snapctl {
@@ -24,13 +25,9 @@ net::ServerOptions metrics_server_options() {
 }
 
 std::string health_json(const std::string& problem) {
-  std::string out;
-  JsonWriter json(out);
-  json.begin_object();
-  json.field("health", problem.empty() ? std::string("true") : std::string("false"))
-      .field("reason", problem);
-  json.end_object();
-  return out + "\n";
+  return tool::json_line([&](JsonWriter& json) {
+    json.field("health", problem.empty() ? "true" : "false").field("reason", problem);
+  });
 }
 
 /// Sends one datagram without blocking. Returns false if it was not sent.

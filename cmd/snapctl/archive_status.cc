@@ -7,7 +7,6 @@
 
 #include "archive_options.h"
 #include "truss/cluster/member.h"
-#include "truss/common/visible_text.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -67,21 +66,17 @@ std::vector<std::string> problems_of(const archive::Catalog& catalog,
   return lines;
 }
 
-int print_findings(const Session& session, const tool::Table& spans, const tool::Record& record,
-                   const std::vector<std::string>& problems, std::ostream& out) {
-  if (session.json()) {
-    out << json_line([&](tool::JsonWriter& json) {
-      record.write_fields(json);
-      spans.write_json(json.key("spans"));
-      json.field("sound", problems.empty()).key("problems").begin_array();
-      for (const std::string& line : problems) json.value(line);
-      json.end_array();
-    });
-  } else {
-    if (spans.rows() > 0)
-      out << spans.render(session.format()) << "\n" << record.render(session.format());
-    for (const std::string& line : problems) out << visible_text(line) << "\n";
-  }
+/// JSON has no field for the command `next`.
+int print_findings(const Session& session, const archive::Catalog& catalog,
+                   const tool::Record& figures, const std::vector<std::string>& problems,
+                   const std::string& next, std::ostream& out) {
+  const tool::Table spans = span_table(catalog);
+  tool::Record record;
+  if (spans.rows() > 0) record.section("", spans).section("", figures, "\n");
+  record.also(figures).also("spans", spans).also("sound", problems.empty());
+  out << record.lines("problems", problems)
+             .show(tool::Record().next(next))
+             .render(session.format());
   return problems.empty() ? tool::kFine : tool::kFoundWrong;
 }
 
@@ -118,10 +113,8 @@ int archive_status(const Session& session, const std::string& address, Duration 
                                             archive::time_now(session.clock), max_age);
     if (max_age != Duration() && !current) problems.push_back(current.error().message);
   }
-  const int code = print_findings(session, span_table(catalog), end, problems, console.out);
-  if (!found.empty() && !session.json())
-    console.out << "next: " << tool::command_line({"snapctl", "verify", address}) << "\n";
-  return code;
+  const std::string next = found.empty() ? "" : tool::command_line({"snapctl", "verify", address});
+  return print_findings(session, catalog, end, problems, next, console.out);
 }
 
 int archive_verify(const Session& session, const std::string& address, tool::Console& console) {
@@ -135,13 +128,11 @@ int archive_verify(const Session& session, const std::string& address, tool::Con
   record.add("objects", "objects", found->objects)
       .add("intact bytes", "bytes", found->bytes)
       .add("problems", "faults", std::uint64_t{found->problems.size()});
-  const int code = print_findings(session, span_table(opened->catalog), record,
-                                  problems_of(opened->catalog, found->problems), console.out);
-  if (code != tool::kFine && !session.json())
-    console.out << "next: "
-                << tool::command_line({"snapctl", "restore", "--dry-run", "--from", address})
-                << "\n";
-  return code;
+  const std::vector<std::string> problems = problems_of(opened->catalog, found->problems);
+  const std::string next =
+      problems.empty() ? ""
+                       : tool::command_line({"snapctl", "restore", "--dry-run", "--from", address});
+  return print_findings(session, opened->catalog, record, problems, next, console.out);
 }
 
 }  // namespace truss::snapctl

@@ -91,33 +91,27 @@ Result<> write_metrics(FileSystem& fs, const std::string& path, const std::strin
   return replace_file(fs, path, text, {.suffix = ".part", .mode = 0644});
 }
 
-std::string verdict_json(const Result<archive::DrillResult>& drilled) {
-  return json_line([&](tool::JsonWriter& json) {
-    json.field("passed", drilled.has_value());
-    if (!drilled) {
-      json.field("error", drilled.error().message + tool::next_line(drilled.error().suggestion));
-      return;
-    }
-    json.field("timeline", drilled->moment.timeline)
-        .field("revision", drilled->moment.revision)
-        .field("time", archive::time_text(drilled->end))
-        .field("restoreSeconds", seconds_of(drilled->restore_time))
-        .field("hashRevision", drilled->hash_revision)
-        .field("hash", drilled->hash);
-  });
-}
-
-std::string verdict_text(const Result<archive::DrillResult>& drilled) {
-  if (!drilled)
-    return "FAILED: " +
-           tool::program_names().in_message(visible_text(tool::message_of(drilled.error()))) +
-           tool::next_line(drilled.error().suggestion) + "\n";
+tool::Record verdict_of(const Result<archive::DrillResult>& drilled) {
+  tool::Record record;
+  record.also("passed", drilled.has_value());
+  if (!drilled) {
+    const std::string next = tool::next_line(drilled.error().suggestion);
+    const std::string message = visible_text(tool::message_of(drilled.error()));
+    return record.also("error", drilled.error().message + next)
+        .verbatim("FAILED: " + tool::program_names().in_message(message) + next + "\n");
+  }
+  const std::string time = archive::time_text(drilled->end);
   std::array<char, 32> took{};
   std::snprintf(took.data(), took.size(), "%.1f s", seconds_of(drilled->restore_time));
-  return "passed: revision " + std::to_string(drilled->moment.revision) + " of " +
-         archive::time_text(drilled->end) + " restored and served in " + took.data() + "; HashKV " +
-         std::to_string(drilled->hash) + " at revision " + std::to_string(drilled->hash_revision) +
-         " matches the cluster's\n";
+  return record.also("timeline", drilled->moment.timeline)
+      .also("revision", drilled->moment.revision)
+      .also("time", time)
+      .also("restoreSeconds", seconds_of(drilled->restore_time))
+      .also("hashRevision", drilled->hash_revision)
+      .also("hash", drilled->hash)
+      .line("passed: revision " + std::to_string(drilled->moment.revision) + " of " + time +
+            " restored and served in " + took.data() + "; HashKV " + std::to_string(drilled->hash) +
+            " at revision " + std::to_string(drilled->hash_revision) + " matches the cluster's");
 }
 
 int drill(const Session& session, const DrillArguments& args, tool::Console& console) {
@@ -128,7 +122,7 @@ int drill(const Session& session, const DrillArguments& args, tool::Console& con
     if (!allowed) return report(console, allowed.error());
   }
   const auto drilled = run_drill(session, args, console);
-  console.out << (session.json() ? verdict_json(drilled) : verdict_text(drilled));
+  console.out << verdict_of(drilled).render(session.format());
   if (!args.metrics.empty()) {
     const auto written = write_metrics(session.files, args.metrics, metrics_text(session, drilled));
     if (!written) return report(console, written.error());

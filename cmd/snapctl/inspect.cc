@@ -8,7 +8,6 @@
 #include "sources.h"
 #include "truss/common/format.h"
 #include "truss/common/log_text.h"
-#include "truss/common/visible_text.h"
 #include "truss/schema/readable.h"
 #include "truss/snaptool/hash_kv.h"
 #include "truss/snaptool/status.h"
@@ -45,22 +44,17 @@ void add_members(tool::Record& record, const Members& members) {
   if (!members) return;
   for (const cluster::Member& member : *members) {
     std::string text = cluster::id_text(member.id);
-    if (member.started()) text += " " + visible_text(member.name);
-    if (!member.peer_urls.empty()) text += " " + visible_text(member.peer_urls.front());
-    record.add(member.is_learner ? "learner" : "member", "", text);
+    if (member.started()) text += " " + member.name;
+    if (!member.peer_urls.empty()) text += " " + member.peer_urls.front();
+    record.show(member.is_learner ? "learner" : "member", text);
   }
-}
-
-void write_members(tool::JsonWriter& json, const Members& members) {
-  if (!members) return;
-  json.key("memberList").begin_array();
-  for (const cluster::Member& member : *members) {
-    json.begin_object().field("id", cluster::id_text(member.id)).field("name", member.name);
-    json.field("isLearner", member.is_learner).key("peerURLs").begin_array();
-    for (const std::string& url : member.peer_urls) json.value(url);
-    json.end_array().end_object();
-  }
-  json.end_array();
+  record.also("memberList", tool::each(*members, [](const cluster::Member& member) {
+                return tool::Record()
+                    .also("id", cluster::id_text(member.id))
+                    .also("name", member.name)
+                    .also("isLearner", member.is_learner)
+                    .also("peerURLs", member.peer_urls);
+              }));
 }
 
 const char* trailer_text(snaptool::Trailer trailer) {
@@ -79,38 +73,29 @@ const char* trailer_text(snaptool::Trailer trailer) {
   return "verified";
 }
 
-std::string status_text(const Session& session, const snaptool::Status& s, bool skip_hash_check) {
-  using enum snaptool::Trailer;
-  tool::Record record;
-  record.add("hash", "hash", hex_text(s.hash))
-      .add("revision", "revision", s.revision)
-      .add("total keys", "totalKey", s.total_keys)
-      .add("live keys", "liveKeys", s.live_keys)
-      .add("total size", "totalSize", size_text(s.total_bytes))
-      .add("storage version", "version", s.version.empty() ? "before 3.6" : s.version)
-      .add("sha256", "sha256",
-           trailer_text(s.hashed          ? kVerified
-                        : skip_hash_check ? kSkipped
-                                          : kAbsent));
-  add_members(record, s.members);
-  if (!s.members) record.add("members", "", std::string("unknown, because a record is corrupt"));
-  add_damage(session, record);
-  return record.text();
+tool::Cell hash_checked(snaptool::Trailer trailer) {
+  return tool::shown_as(trailer == snaptool::Trailer::kVerified, trailer_text(trailer));
 }
 
-std::string status_json(const Session& session, const snaptool::Status& s) {
-  return json_line([&](tool::JsonWriter& json) {
-    json.field("hash", s.hash)
-        .field("revision", s.revision)
-        .field("totalKey", s.total_keys)
-        .field("totalSize", s.total_bytes)
-        .field("liveKeys", s.live_keys)
-        .field("version", s.version)
-        .field("hashChecked", s.hashed)
-        .field("imageBytes", s.total_bytes);
-    write_members(json, s.members);
-    if (!session.damage.empty()) json.field("damage", session.damage);
-  });
+tool::Record status_record(const Session& session, const snaptool::Status& s,
+                           bool skip_hash_check) {
+  using enum snaptool::Trailer;
+  const snaptool::Trailer unhashed = skip_hash_check ? kSkipped : kAbsent;
+  tool::Record record;
+  record.add("hash", "hash", tool::shown_as(s.hash, hex_text(s.hash)))
+      .add("revision", "revision", s.revision)
+      .add("total keys", "totalKey", s.total_keys)
+      .also("totalSize", s.total_bytes)
+      .add("live keys", "liveKeys", s.live_keys)
+      .show("total size", size_text(s.total_bytes))
+      .add("storage version", "version",
+           tool::shown_as(s.version, s.version.empty() ? "before 3.6" : s.version))
+      .add("sha256", "hashChecked", hash_checked(s.hashed ? kVerified : unhashed))
+      .also("imageBytes", s.total_bytes);
+  add_members(record, s.members);
+  if (!s.members) record.show("members", "unknown, because a record is corrupt");
+  add_damage(session, record);
+  return record;
 }
 
 /// As etcdctl draws it: all to the right.
@@ -163,17 +148,10 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
   for (const std::string& fault : snaptool::meta_page_faults(session.files, args.file)) {
     if (session.damage.empty()) console.err << "snapctl: " << (session.damage = fault) << "\n";
   }
-  switch (session.format()) {
-    case tool::Format::kText:
-      console.out << status_text(session, *got, args.skip_hash_check);
-      break;
-    case tool::Format::kJson:
-      console.out << status_json(session, *got);
-      break;
-    case tool::Format::kTable:
-      console.out << status_table(*got);
-      break;
-  }
+  console.out
+      << (session.format() == tool::Format::kTable
+              ? status_table(*got)
+              : status_record(session, *got, args.skip_hash_check).render(session.format()));
   return exit_after_work(session);
 }
 
@@ -209,101 +187,68 @@ struct Fault {
   std::string what;
 };
 
-/// A figure of the report. A fault may have hidden its value.
-struct Figure {
-  const char* title;  ///< empty if only JSON has the figure
-  const char* key;
-  std::optional<std::int64_t> value;
-  std::int64_t placeholder = 0;  ///< JSON has always had a number in each field
-};
-
-std::vector<Figure> figures_of(const snaptool::Inventory& found) {
-  const auto known = [](bool is_known, std::uint64_t number) {
-    return is_known ? std::optional(static_cast<std::int64_t>(number)) : std::nullopt;
-  };
+/// A fault may have hidden any figure, but JSON has a number in each field.
+tool::Record figures_of(const snaptool::Inventory& found) {
+  using tool::known_if;
   const bool opened = found.page_bytes > 0, counted = found.counts.has_value();
   const schema::RecordCounts counts = found.counts.value_or(schema::RecordCounts());
-  return {{"", "imageBytes", known(opened, found.image_bytes)},
-          {"", "pageBytes", known(opened, found.page_bytes)},
-          {"records", "records", known(counted, counts.records)},
-          {"tombstones", "tombstones", known(counted, counts.tombstones)},
-          {"", "keys", known(counted, counts.keys)},
-          {"live keys", "liveKeys", known(counted, counts.live_keys)},
-          {"leases", "leases", known(found.leases.has_value(), found.leases.value_or(0))},
-          {"members", "members",
-           known(found.members.has_value(), found.members ? found.members->size() : 0)},
-          {"revision", "revision", found.revision},
-          {"", "compactRevision", found.compact_revision, -1}};
-}
-
-/// The records of a truncated file are only counted.
-bool checked_records(const snaptool::Inventory& found) { return found.counts && !found.truncated; }
-
-void write_figures(tool::JsonWriter& json, const snaptool::Inventory& found) {
-  const std::vector<Figure> figures = figures_of(found);
-  for (const Figure& figure : figures)
-    json.field(figure.key, figure.value.value_or(figure.placeholder));
-  json.key("unknown").begin_array();
-  for (const Figure& figure : figures) {
-    if (!figure.value) json.value(figure.key);
-  }
-  json.end_array().field("pageChecksums", found.page_checksums);
-  write_members(json, found.members);
-  if (!checked_records(found)) json.field("recordsChecked", false);
-}
-
-void write_json(std::ostream& out, const snaptool::Inventory& found,
-                const std::vector<Fault>& faults, const std::string& next) {
-  out << json_line([&](tool::JsonWriter& json) {
-    json.field("sound", found.faults == 0)
-        .field("faults", found.faults)
-        .field("hashChecked", found.trailer == snaptool::Trailer::kVerified);
-    if (found.in_parts) {
-      json.field("checkedInParts", true);
-    } else {
-      write_figures(json, found);
-    }
-    json.key("found").begin_array();
-    for (const Fault& fault : faults) {
-      json.begin_object().field("place", fault.place).field("what", fault.what).end_object();
-    }
-    json.end_array().field("next", next);
-  });
-}
-
-void add_figures(tool::Record& record, const snaptool::Inventory& found) {
-  const std::string unknown = "unknown";
-  record.add("image", "", binary_size_text(found.image_bytes));
-  for (const Figure& figure : figures_of(found))
-    record.add(figure.title, "", figure.value ? std::to_string(*figure.value) : unknown);
-  record.add("compacted", "",
-             found.compact_revision ? compaction_text(*found.compact_revision) : unknown);
-  add_members(record, found.members);
-}
-
-void write_text(std::ostream& out, tool::Format format, const snaptool::Inventory& found,
-                const std::vector<Fault>& faults, const char* bad_verdict) {
-  for (const Fault& fault : faults)
-    out << visible_text(fault.place) << ": " << visible_text(fault.what) << "\n";
-  if (found.faults > faults.size()) {
-    out << "... and " << found.faults - faults.size() << " more\n";
-  }
+  const std::uint64_t bytes = opened ? found.image_bytes : 0;
   tool::Record record;
-  record.add("verdict", "sound", found.faults == 0 ? "sound" : bad_verdict)
-      .add("faults", "faults", found.faults);
+  record
+      .add("image", "imageBytes", known_if(opened, tool::shown_as(bytes, binary_size_text(bytes))))
+      .also("pageBytes", known_if(opened, found.page_bytes))
+      .add("records", "records", known_if(counted, counts.records))
+      .add("tombstones", "tombstones", known_if(counted, counts.tombstones))
+      .also("keys", known_if(counted, counts.keys))
+      .add("live keys", "liveKeys", known_if(counted, counts.live_keys))
+      .add("leases", "leases", known_if(found.leases.has_value(), found.leases.value_or(0)))
+      .add("members", "members",
+           known_if(found.members.has_value(), found.members ? found.members->size() : 0))
+      .add("revision", "revision", known_if(found.revision.has_value(), found.revision.value_or(0)))
+      .add("compacted", "compactRevision",
+           known_if(found.compact_revision.has_value(),
+                    compaction_cell(found.compact_revision.value_or(-1))));
+  record.also("unknown", record.unknown()).also("pageChecksums", found.page_checksums);
+  add_members(record, found.members);
+  return record;
+}
+
+/// Adds the figures, and names what the check has not covered.
+void add_inventory(tool::Record& record, const snaptool::Inventory& found) {
   if (found.in_parts) {
-    record.add("not checked", "notChecked", "records, freelist");
-  } else {
-    record.add("sha256", "hashChecked", trailer_text(found.trailer));
-    if (found.page_bytes > 0) add_figures(record, found);
-    if (!checked_records(found)) {
-      record.add("not checked", "notChecked", "records");
-    } else if (!found.page_checksums && found.trailer != snaptool::Trailer::kVerified &&
-               found.trailer != snaptool::Trailer::kWrong) {
-      record.add("not checked", "notChecked", "values, because the pages have no checksums");
-    }
+    record.add("not checked", "checkedInParts", tool::shown_as(true, "records, freelist"));
+    return;
   }
-  out << record.render(format);
+  const tool::Record figures = figures_of(found);
+  record.also(figures);
+  if (found.page_bytes > 0) record.show(figures);
+  // The records of a truncated file are only counted.
+  if (!found.counts || found.truncated) {
+    record.add("not checked", "recordsChecked", tool::shown_as(false, "records"));
+  } else if (!found.page_checksums && found.trailer != snaptool::Trailer::kVerified &&
+             found.trailer != snaptool::Trailer::kWrong) {
+    record.show("not checked", "values, because the pages have no checksums");
+  }
+}
+
+tool::Record verify_record(const snaptool::Inventory& found, const std::vector<Fault>& faults,
+                           const char* bad_verdict) {
+  const auto listed = tool::each(faults, [](const Fault& fault) {
+    return tool::Record()
+        .also("place", fault.place)
+        .also("what", fault.what)
+        .line(fault.place + ": " + fault.what);
+  });
+  tool::Record record;
+  record.list("", listed);
+  if (found.faults > faults.size())
+    record.line("... and " + std::to_string(found.faults - faults.size()) + " more");
+  const bool sound = found.faults == 0;
+  record.add("verdict", "sound", tool::shown_as(sound, sound ? "sound" : bad_verdict))
+      .add("faults", "faults", found.faults)
+      .add(found.in_parts ? "" : "sha256", "hashChecked", hash_checked(found.trailer));
+  add_inventory(record, found);
+  return record.also("found", listed);
 }
 
 /// What the file is if it never was a db of etcd.
@@ -372,23 +317,21 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   } else if (found->faults > 0) {
     next = waltool::advice_for_corrupt_file(session.files, db).next;
   }
-  if (session.json()) {
-    write_json(console.out, *found, faults, next);
-  } else {
-    const char* verdict = only_trailer               ? "unverified"
-                          : only_gaps || only_leases ? "inconsistent"
-                                                     : "damaged";
-    write_text(console.out, session.format(), *found, faults, other ? "no snapshot" : verdict);
-    if (only_gaps)
-      console.out << "Every record is readable, but the history has gaps, as after a salvage that\n"
-                     "lost records. `snapctl restore` does not reject such gaps, so restored keys\n"
-                     "may be missing or wrong, and deleted keys may exist again. No repair can\n"
-                     "fill the gaps, so restore this file only if there is no better backup.\n";
-    if (only_leases)
-      console.out << "The file can be restored, but a key whose lease is missing never expires.\n"
-                     "Delete each such key in the running cluster, or after the restore.\n";
-    if (!next.empty()) console.out << "next: " << next << "\n";
-  }
+  const char* verdict = only_trailer               ? "unverified"
+                        : only_gaps || only_leases ? "inconsistent"
+                                                   : "damaged";
+  tool::Record record = verify_record(*found, faults, other ? "no snapshot" : verdict);
+  if (only_gaps)
+    record.verbatim(
+        "Every record is readable, but the history has gaps, as after a salvage that\n"
+        "lost records. `snapctl restore` does not reject such gaps, so restored keys\n"
+        "may be missing or wrong, and deleted keys may exist again. No repair can\n"
+        "fill the gaps, so restore this file only if there is no better backup.\n");
+  if (only_leases)
+    record.verbatim(
+        "The file can be restored, but a key whose lease is missing never expires.\n"
+        "Delete each such key in the running cluster, or after the restore.\n");
+  console.out << record.next(next).render(session.format());
   return found->faults == 0 ? tool::kFine : tool::kFoundWrong;
 }
 

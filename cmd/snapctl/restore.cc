@@ -58,7 +58,7 @@ class CreatedDirectories {
   std::list<tool::Unfinished> unfinished_;
 };
 
-tool::Record record_of(const Session& session, const snaptool::Restored& made, bool dry_run) {
+tool::Record record_of(const snaptool::Restored& made, bool dry_run) {
   tool::Record record;
   record.add("data directory", "dataDir", made.plan.data_dir)
       .add("WAL directory", "walDir", made.plan.wal_dir)
@@ -69,11 +69,9 @@ tool::Record record_of(const Session& session, const snaptool::Restored& made, b
       .also("clusterId", cluster::id_text(made.plan.cluster));
   if (!dry_run) {
     record.add("revision", "revision", made.revision)
-        .add("compacted", "compactRevision",
-             session.json() ? tool::Cell(made.compact_revision)
-                            : compaction_text(made.compact_revision));
+        .add("compacted", "compactRevision", compaction_cell(made.compact_revision));
   }
-  if (dry_run && !session.json()) record.add("dry run", "dryRun", "nothing was created");
+  if (dry_run) record.show("dry run", "nothing was created");
   return record.also("made", !dry_run);
 }
 
@@ -200,7 +198,7 @@ Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSo
   source.warn();
   announce_bump(bump, console);
   for (const snaptool::Restored& made : restored) {
-    tool::Record record = record_of(session, made, args.dry_run);
+    tool::Record record = record_of(made, args.dry_run);
     source.add_to(record);
     add_damage(session, record);
     if (&made != &restored.front() && !session.json()) console.out << "\n";
@@ -253,7 +251,7 @@ int restore_archive(Session& session, const RestoreArguments& args, tool::Consol
   if (!made) return report(console, made.error());
   const archive::RestoredState& moment = made->moment;
   for (const snaptool::Restored& member : made->members) {
-    tool::Record record = record_of(session, member, args.dry_run);
+    tool::Record record = record_of(member, args.dry_run);
     if (point->time)
       record.add("requested time", "requestedTime", archive::time_text(*point->time));
     record.add("from timeline", "timeline", moment.timeline)

@@ -105,17 +105,8 @@ void write_revisions(tool::JsonWriter& json, const schema::KeyValueView& kv) {
       .field("lease", kv.lease);
 }
 
-std::string compaction_text(std::int64_t revision) {
-  return revision < 0 ? "never" : std::to_string(revision);
-}
-
-std::string json_line(const std::function<void(tool::JsonWriter&)>& fill) {
-  std::string out;
-  tool::JsonWriter json(out);
-  json.begin_object();
-  fill(json);
-  json.end_object();
-  return out + "\n";
+tool::Cell compaction_cell(std::int64_t revision) {
+  return revision < 0 ? tool::shown_as(revision, "never") : revision;
 }
 
 }  // namespace truss::snapctl

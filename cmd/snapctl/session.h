@@ -14,6 +14,7 @@
 #include "truss/tool/names.h"
 #include "truss/tool/piped_input.h"
 #include "truss/tool/progress.h"
+#include "truss/tool/report.h"
 #include "truss/tool/session.h"
 #include "truss/tool/values.h"
 
@@ -92,11 +93,10 @@ void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv, too
 /// Writes the same fields, except the value.
 void write_revisions(tool::JsonWriter& json, const schema::KeyValueView& kv);
 
-/// Returns the revision of the last compaction, or `never` for a negative number.
-std::string compaction_text(std::int64_t revision);
+/// Returns the revision of the last compaction. Text shows a negative number as `never`.
+tool::Cell compaction_cell(std::int64_t revision);
 
-/// `{…}` and a line end: `fill` writes the fields.
-std::string json_line(const std::function<void(tool::JsonWriter&)>& fill);
+using tool::json_line;
 
 // Each adds one group of commands to the root. Their variables live as long as what they return.
 using Holder = std::shared_ptr<void>;

@@ -94,8 +94,7 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
       .add("from", "endpoint", saved->from)
       .add("image bytes", "imageBytes", saved->image_bytes)
       .add("sha256", "sha256", hex(saved->hash))
-      .add("storage version", "version",
-           saved->version.empty() && !session.json() ? "unknown" : saved->version)
+      .add("storage version", "version", tool::known_if(!saved->version.empty(), saved->version))
       .add("broken transfers", "brokenTransfers", saved->broken)
       .add("free bytes left out", "droppedBytes", saved->dropped_bytes);
   (args.to_stdout() ? console.err : console.out) << record.render(session.format());

@@ -137,151 +137,140 @@ void print_deletions(std::ostream& out, std::vector<snaptool::Deletion> deletion
     out << "and " << total - kMaxLines << " smaller or older deletions, which -o json lists\n";
 }
 
-void write_deletions(tool::JsonWriter& json, const std::vector<snaptool::Deletion>& deletions) {
-  json.key("deletions").begin_array();
-  for (const snaptool::Deletion& d : deletions)
-    json.begin_object()
-        .field("firstRevision", d.revisions.first)
-        .field("lastRevision", d.revisions.last)
-        .field("keys", d.keys)
-        .bytes("key", d.key)
-        .field("isNamespace", d.of_namespace)
-        .end_object();
-  json.end_array();
+tool::Record deletion_record(const snaptool::Deletion& d) {
+  return tool::Record()
+      .also("firstRevision", d.revisions.first)
+      .also("lastRevision", d.revisions.last)
+      .also("keys", d.keys)
+      .also("key", tool::Bytes{d.key})
+      .also("isNamespace", d.of_namespace);
+}
+
+tool::Record namespace_record(const snaptool::NamespaceState& state) {
+  return tool::Record()
+      .also("key", tool::Bytes{state.key})
+      .also("revision", state.revision)
+      .verbatim("namespace " + tool::printable(state.key) + ", as of revision " +
+                std::to_string(state.revision) + "\n");
+}
+
+/// Returns the counts of the keys that need the user's attention. Text omits a count of 0.
+tool::Record exceptions_of(const snaptool::UndeleteCounts& c,
+                           const std::optional<AddedKeys>& added) {
+  tool::Record record;
+  const auto explain = [&](std::uint64_t count, const std::string& name, const char* key,
+                           const char* meaning) {
+    record.also(key, count);
+    if (count > 0) record.line(name + ": " + std::to_string(count) + " (" + meaning + ")");
+  };
+  explain(c.too_large, "too-large", "tooLarge",
+          "not restored, because they exceed the member's --max-request-bytes");
+  explain(c.had_lease, "without their lease", "",
+          "their lease has ended or cannot be used, so these keys do not expire");
+  explain(c.leased, "leased", "leased",
+          "not restored, because their lease has ended; name a key to restore it without a lease");
+  explain(c.marked, "marked", "marked",
+          "not restored, because their only available value has a deletionTimestamp");
+  explain(c.terminating, "terminating", "terminating",
+          "not restored, because Kubernetes is still deleting them or their namespace");
+  explain(c.ownerless, "ownerless", "ownerless",
+          "Kubernetes deletes these objects, because their owners no longer exist");
+  explain(c.unreadable, "unreadable", "unreadable",
+          "encrypted or malformed, so their deletion marks and owners were not checked");
+  if (!added) return record;
+  explain(added->count, "added", "added", "not in the source; undelete leaves them in the cluster");
+  record.also("addedKeys", tool::Cell::of_keys(added->first));
+  for (const std::string& key : added->first) record.verbatim("  " + tool::printable(key) + "\n");
+  if (added->count > added->first.size())
+    record.line("  and " + std::to_string(added->count - added->first.size()) + " more");
+  return record;
+}
+
+tool::Record outcome_of(const snaptool::UndeleteCounts& c, const std::optional<AddedKeys>& added,
+                        bool dry_run) {
+  const tool::Record exceptions = exceptions_of(c, added);
+  tool::Record record;
+  record.also("dryRun", dry_run)
+      .also("refused", c.refused || c.blocked)
+      .also("restored", c.restored)
+      .also("overwritten", c.overwritten)
+      .also("changed", c.changed)
+      .also("raced", c.raced)
+      .also("withoutLease", c.had_lease)
+      .also("transactions", c.transactions)
+      .also("revision", c.revision)
+      .also(exceptions);
+  if (c.refused) {
+    return record.line(
+        std::to_string(c.changed) +
+        (c.changed == 1 ? " key has a different value" : " keys have different values") +
+        " in the cluster: nothing " + (dry_run ? "would be" : "was") +
+        " written (--if-changed=skip leaves them, --if-changed=overwrite replaces them)");
+  }
+  if (c.blocked) return record;
+  return record
+      .line((dry_run ? "to restore: " : "restored: ") + std::to_string(c.restored) +
+            ", overwritten: " + std::to_string(c.overwritten) +
+            ", left as changed: " + std::to_string(c.changed) +
+            ", written concurrently by other clients: " + std::to_string(c.raced))
+      .show(exceptions);
 }
 
 /// Prints each step as text or as a row. JSON is printed at the end.
 class Printer {
  public:
-  Printer(const Session& session, std::ostream& out)
-      : json_(session.json()), boxed_(session.format() == tool::Format::kTable), out_(out) {}
+  Printer(const Session& session, std::ostream& out) : format_(session.format()), out_(out) {}
 
   void start(const std::vector<snaptool::NamespaceState>& namespaces,
              const std::vector<snaptool::Deletion>& deletions) {
-    namespaces_ = namespaces;
-    if (json_) {
-      deletions_ = deletions;
-      return;
-    }
+    selection_.also("deletions", tool::Cell::of_each(deletions, deletion_record))
+        .list("namespaces", tool::each(namespaces, namespace_record));
+    if (format_ == tool::Format::kJson) return;
     print_deletions(out_, deletions);
-    for (const snaptool::NamespaceState& state : namespaces)
-      out_ << "namespace " << tool::printable(state.key) << ", as of revision " << state.revision
-           << "\n";
+    out_ << selection_.text();
   }
   /// Starts the list of added keys. Without this call, their number is unknown and not printed.
   AddedKeys& track_added() { return added_.emplace(); }
   void step(const UndeleteStep& step) {
-    if (boxed_) {
-      table_.add({std::string(kind_name(step.kind)), tool::printable(step.key),
-                  std::uint64_t{step.value_bytes}, step.present_mod_revision});
-      return;
-    }
-    if (!json_) {
+    if (format_ == tool::Format::kTable) {
+      table_.add({kind_name(step.kind), tool::printable(step.key), step.value_bytes,
+                  step.present_mod_revision});
+    } else if (format_ == tool::Format::kText) {
       out_ << kind_name(step.kind) << " " << tool::printable(step.key) << " [" << step.value_bytes
            << " B" << (step.present_mod_revision == 0 ? "" : ", the member has revision ")
            << (step.present_mod_revision == 0 ? "" : std::to_string(step.present_mod_revision))
            << "]\n";
-      return;
+    } else {
+      steps_json_.begin_object().field("step", kind_name(step.kind)).bytes("key", step.key);
+      steps_json_.field("valueBytes", step.value_bytes)
+          .field("presentModRevision", step.present_mod_revision)
+          .end_object();
     }
-    if (!steps_.empty()) steps_ += ",";
-    std::string text;
-    tool::JsonWriter json(text);
-    json.begin_object().field("step", kind_name(step.kind)).bytes("key", step.key);
-    json.field("valueBytes", step.value_bytes)
-        .field("presentModRevision", step.present_mod_revision)
-        .end_object();
-    steps_ += text;
   }
   /// Ends the output of a run that stops after start().
   void finish_without_work(bool dry_run) {
     snaptool::UndeleteCounts counts;
     counts.refused = true;
-    if (json_) finish(counts, dry_run);
+    if (format_ == tool::Format::kJson) finish(counts, dry_run);
   }
   void finish(const snaptool::UndeleteCounts& c, bool dry_run) {
-    if (boxed_) table_.finish();
-    if (json_) {
-      out_ << json_line([&](tool::JsonWriter& json) {
-        json.key("steps").raw("[" + steps_ + "]");
-        json.field("dryRun", dry_run)
-            .field("refused", c.refused || c.blocked)
-            .field("restored", c.restored)
-            .field("overwritten", c.overwritten)
-            .field("changed", c.changed)
-            .field("raced", c.raced)
-            .field("withoutLease", c.had_lease)
-            .field("transactions", c.transactions)
-            .field("revision", c.revision)
-            .field("tooLarge", c.too_large)
-            .field("leased", c.leased)
-            .field("marked", c.marked)
-            .field("terminating", c.terminating)
-            .field("ownerless", c.ownerless)
-            .field("unreadable", c.unreadable);
-        if (added_) write_added(json, *added_);
-        write_deletions(json, deletions_);
-        json.key("namespaces").begin_array();
-        for (const snaptool::NamespaceState& state : namespaces_)
-          json.begin_object()
-              .bytes("key", state.key)
-              .field("revision", state.revision)
-              .end_object();
-        json.end_array();
-      });
-      return;
-    }
-    if (c.refused) {
-      out_ << c.changed
-           << (c.changed == 1 ? " key has a different value" : " keys have different values")
-           << " in the cluster: nothing " << (dry_run ? "would be" : "was")
-           << " written (--if-changed=skip leaves them, --if-changed=overwrite replaces them)\n";
-      return;
-    }
-    if (c.blocked) return;
-    out_ << (dry_run ? "to restore: " : "restored: ") << c.restored
-         << ", overwritten: " << c.overwritten << ", left as changed: " << c.changed
-         << ", written concurrently by other clients: " << c.raced << "\n";
-    explain(c.too_large, "too-large",
-            "not restored, because they exceed the member's --max-request-bytes");
-    explain(c.had_lease, "without their lease",
-            "their lease has ended or cannot be used, so these keys do not expire");
-    explain(
-        c.leased, "leased",
-        "not restored, because their lease has ended; name a key to restore it without a lease");
-    explain(c.marked, "marked",
-            "not restored, because their only available value has a deletionTimestamp");
-    explain(c.terminating, "terminating",
-            "not restored, because Kubernetes is still deleting them or their namespace");
-    explain(c.ownerless, "ownerless",
-            "Kubernetes deletes these objects, because their owners no longer exist");
-    explain(c.unreadable, "unreadable",
-            "encrypted or malformed, so their deletion marks and owners were not checked");
-    if (added_) explain_added(*added_);
+    if (format_ == tool::Format::kTable) table_.finish();
+    const auto steps = [this](tool::JsonWriter& json) {
+      json.begin_array().raw(steps_).end_array();
+    };
+    const tool::Record outcome = outcome_of(c, added_, dry_run);
+    tool::Record record;
+    record.also("steps", tool::Cell(tool::Cell::Nested(steps))).also(outcome).also(selection_);
+    out_ << record.show(outcome).render(format_);
   }
 
  private:
-  static void write_added(tool::JsonWriter& json, const AddedKeys& added) {
-    json.field("added", added.count).key("addedKeys").begin_array();
-    for (const std::string& key : added.first) json.begin_object().bytes("key", key).end_object();
-    json.end_array();
-  }
-  void explain_added(const AddedKeys& added) {
-    explain(added.count, "added", "not in the source; undelete leaves them in the cluster");
-    for (const std::string& key : added.first) out_ << "  " << tool::printable(key) << "\n";
-    if (added.count > added.first.size())
-      out_ << "  and " << added.count - added.first.size() << " more\n";
-  }
-  void explain(std::uint64_t count, const char* name, const char* meaning) {
-    if (count > 0) out_ << name << ": " << count << " (" << meaning << ")\n";
-  }
-
-  std::vector<snaptool::NamespaceState> namespaces_;
-  std::vector<snaptool::Deletion> deletions_;
-  std::optional<AddedKeys> added_;
-  const bool json_;
-  const bool boxed_;
+  const tool::Format format_;
   std::ostream& out_;
+  tool::Record selection_;
+  std::optional<AddedKeys> added_;
   std::string steps_;
+  tool::JsonWriter steps_json_{steps_};
   tool::TableStream table_{out_,
                            {{"STEP", "step"},
                             {"KEY", "key"},
