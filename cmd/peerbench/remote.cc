@@ -1,5 +1,4 @@
 // The command link, and the --remote mode of the commands heartbeat and mix.
-#include "listener_url.h"
 #include "session.h"
 #include "truss/common/url.h"
 #include "typed_options.h"

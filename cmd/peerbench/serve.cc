@@ -2,7 +2,6 @@
 #include <ostream>
 #include <thread>
 
-#include "listener_url.h"
 #include "session.h"
 #include "truss/tool/report.h"
 #include "typed_options.h"

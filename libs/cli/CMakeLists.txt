@@ -17,12 +17,10 @@ truss_library(tool
     src/program_names.cc
     src/progress.cc
     src/report.cc
-    src/standard_error.cc
-    src/standard_output.cc
+    src/standard_streams.cc
     src/unfinished.cc
     src/unlocked_files.cc
     src/values.cc
-    src/ignored_options.cc
     src/given.cc
     src/shared_names.cc
     src/table_layout.cc

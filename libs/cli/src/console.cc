@@ -8,8 +8,7 @@
 #include <cstdlib>
 #include <iostream>
 
-#include "standard_error.h"
-#include "standard_output.h"
+#include "standard_streams.h"
 #include "truss/common/check.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"

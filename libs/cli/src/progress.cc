@@ -5,7 +5,7 @@
 #include <ostream>
 #include <streambuf>
 
-#include "standard_error.h"
+#include "standard_streams.h"
 #include "truss/common/log_text.h"
 #include "truss/tool/report.h"
 

@@ -5,12 +5,11 @@
 #include <sstream>
 
 #include "commands.h"
-#include "durations.h"
-#include "listener_url.h"
 #include "truss/test_support/source_dir.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/test_support/tool_documents.h"
 #include "truss/tool/exit_code.h"
+#include "typed_options.h"
 
 using namespace truss;
 using namespace truss::peerbench;
