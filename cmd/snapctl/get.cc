@@ -24,25 +24,22 @@ bool reads_values(const Session& session, const GetArguments& args) {
   return !args.keys_only || args.unencrypted;
 }
 
-void print_key(const Session& session, const GetArguments& args, const schema::KeyValueView& kv,
-               const display::ValueDisplay& shown, tool::TableStream& table, std::ostream& out) {
-  if (session.format() == tool::Format::kTable && !args.value_only) {
-    table.add({tool::printable(kv.key), args.keys_only ? std::string() : value_text(shown, kv),
-               kv.create_revision, kv.mod_revision, kv.version});
-  } else if (session.json()) {
-    out << json_line([&](tool::JsonWriter& json) {
+/// Prints a key as text or JSON.
+void print_key(bool as_json, bool has_value, const GetArguments& args,
+               const schema::KeyValueView& kv, const display::ValueDisplay& shown,
+               ItemWriter& out) {
+  if (as_json) {
+    return out.json([&](tool::JsonWriter& json) {
       json.bytes("key", kv.key);
-      if (!reads_values(session, args)) return write_revisions(json, kv);
+      if (!has_value) return write_revisions(json, kv);
       write_key_value(json, kv, args.keys_only ? tool::Values::kHidden : shown.values);
       shown.write_decoded(json, kv.key, kv.value);
     });
-  } else if (args.value_only) {
-    if (!args.keys_only) out << kv.value;
-  } else if (args.keys_only) {
-    out << tool::printable(kv.key) << "\n";
-  } else {
-    out << tool::printable(kv.key) + "\n" + value_text(shown, kv) << "\n";
   }
+  out.text([&](std::string& line) {
+    append_unquoted(line, kv.key);
+    if (!args.keys_only) (line += '\n') += value_text(shown, kv);
+  });
 }
 
 struct Extracted {
@@ -54,9 +51,11 @@ Result<Extracted> print_keys(const Session& session, const GetArguments& args, S
                              const snaptool::KeySet& range, const display::ValueDisplay& shown,
                              tool::Console& console) {
   std::ostream& out = console.out;
-  TRUSS_TRY(open_keys(
-      source, range, args.revision,
-      reads_values(session, args) ? snaptool::Fields::kAll : snaptool::Fields::kNoValues));
+  const bool has_values = reads_values(session, args), as_json = session.json();
+  const bool boxed = session.format() == tool::Format::kTable && !args.value_only;
+  TRUSS_TRY(open_keys(source, range, args.revision,
+                      has_values ? snaptool::Fields::kAll : snaptool::Fields::kNoValues));
+  ItemWriter writer(out);
   tool::TableStream table(out,
                           {{"KEY", "key"},
                            {"VALUE", "value"},
@@ -72,12 +71,18 @@ Result<Extracted> print_keys(const Session& session, const GetArguments& args, S
     unmatched.see(kv->key);
     if (!args.unencrypted || !display::is_encrypted(kv->value)) {
       ++count.printed;
-      print_key(session, args, *kv, shown, table, out);
+      if (boxed) {
+        table.add({tool::printable(kv->key), args.keys_only ? "" : value_text(shown, *kv),
+                   kv->create_revision, kv->mod_revision, kv->version});
+      } else if (as_json || !args.value_only) {
+        print_key(as_json, has_values, args, *kv, shown, writer);
+      } else if (!args.keys_only) {
+        out << kv->value;
+      }
     }
     TRUSS_ASSIGN(kv, source.keys->next());
   }
-  if (count.printed > 0 && session.format() == tool::Format::kTable && !args.value_only)
-    table.finish();
+  if (count.printed > 0 && boxed) table.finish();
   if (count.matching > 0) unmatched.warn(console);
   return count;
 }

@@ -7,6 +7,7 @@
 
 #include "archive_options.h"
 #include "sources.h"
+#include "truss/common/format.h"
 #include "truss/display/display_options.h"
 #include "truss/display/previous_values.h"
 #include "truss/snaptool/deletions.h"
@@ -77,18 +78,19 @@ class ChangePrinter {
            shown_.object_text(kv.key, kv.value);
   }
   void show_text(const archive::KeyChange& change) {
-    // Decoding can print a note, so it runs before the line is started.
-    const std::string fields = details(change);
-    if (change.timeline > 1 && timeline_ != change.timeline)
-      out_ << "timeline " << change.timeline << ":\n";
-    out_ << when(change) << " rev " << change.revision << " " << verb(change) << " "
-         << tool::printable(change.kv.key);
-    if (!change.deleted) out_ << " " << value(change);
-    if (change.kv.lease != 0) out_ << " lease " << std::hex << change.kv.lease << std::dec;
-    out_ << fields << "\n";
+    writer_.text([&](std::string& line) {
+      if (change.timeline > 1 && timeline_ != change.timeline)
+        line += "timeline " + std::to_string(change.timeline) + ":\n";
+      line.append(when(change)).append(" rev ").append(std::to_string(change.revision));
+      append_unquoted(line.append(" ").append(verb(change)).append(" "), change.kv.key);
+      if (!change.deleted) line.append(" ").append(value(change));
+      if (change.kv.lease != 0)
+        line.append(" lease ").append(hex_text(static_cast<std::uint64_t>(change.kv.lease)));
+      line += details(change);
+    });
   }
   void show_json(const archive::KeyChange& change) {
-    out_ << json_line([&](tool::JsonWriter& json) {
+    writer_.json([&](tool::JsonWriter& json) {
       if (change.timeline != 0) json.field("timeline", change.timeline);
       if (change.seen) json.field("time", when(change));
       json.field("revision", change.revision)
@@ -110,6 +112,7 @@ class ChangePrinter {
   display::PreviousValues previous_values_;
   std::optional<std::string> previous_;  ///< the value that the current change replaces
   std::ostream& out_;
+  ItemWriter writer_{out_};
   std::optional<std::uint64_t> timeline_;  ///< The timeline of the last change that was printed.
   tool::TableStream table_{out_,
                            {{"TIMELINE", "timeline"},

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <ostream>
 #include <set>
 #include <string>
 #include <string_view>
@@ -96,7 +97,31 @@ void write_revisions(tool::JsonWriter& json, const schema::KeyValueView& kv);
 /// Returns the revision of the last compaction. Text shows a negative number as `never`.
 tool::Cell compaction_cell(std::int64_t revision);
 
-using tool::json_line;
+/// Prints each item of a long listing with one write, from a buffer that it reuses.
+class ItemWriter {
+ public:
+  explicit ItemWriter(std::ostream& out) : out_(out) {}
+  /// Prints the text that `fill(std::string&)` appends, and a line ending.
+  template <class Fill>
+  void text(const Fill& fill) {
+    buffer_.clear();
+    fill(buffer_);
+    out_ << (buffer_ += '\n');
+  }
+  /// Prints a line with the object whose fields `fill(JsonWriter&)` writes.
+  template <class Fill>
+  void json(const Fill& fill) {
+    text([&](std::string& line) {
+      tool::JsonWriter writer(line);
+      fill(writer.begin_object());
+      writer.end_object();
+    });
+  }
+
+ private:
+  std::ostream& out_;
+  std::string buffer_;
+};
 
 // Each adds one group of commands to the root. Their variables live as long as what they return.
 using Holder = std::shared_ptr<void>;
