@@ -58,7 +58,7 @@ TEST_CASE("report: a field can have one value for scripts and another for people
   record.add("size", "bytes", shown_as(2048, "2 KiB"))
       .add("term", "term", known_if(false, 0))
       .add("vote", "vote", known_if(true, 3U))
-      .add("revision", "revision", std::optional<int>())
+      .add("revision", "revision", std::optional<std::string>())
       .show("note", "a\nb");
   record.also("unknown", record.unknown());
   CHECK(record.text() ==
