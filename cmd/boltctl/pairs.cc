@@ -118,8 +118,15 @@ class Printer {
   void print(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
     ++printed_;
     held_ += std::exchange(heading_, {});
-    if (format_ == tool::Format::kJson) return print_json(path, kv);
-    if (format_ == tool::Format::kText) return print_line(path, kv);
+    if (format_ == tool::Format::kTable) return add_row(path, kv);
+    format_ == tool::Format::kJson ? append_json(path, kv) : append_text(path, kv);
+    // Lines are written in batches, which is much faster than one by one.
+    constexpr std::size_t kHeldBytes = 64 << 10;
+    held_ += '\n';
+    if (held_.size() >= kHeldBytes) flush();
+  }
+
+  void add_row(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
     const PairText text =
         wanted_.raw ? raw_text(kv) : pair_text(decoding_path(path), kv, wanted_.shown);
     table_.add({shown_path(path), text.key + etcd_key_text(path, kv),
@@ -146,10 +153,7 @@ class Printer {
 
   bool with_value(const bolt::KeyValue& kv) const { return values_ || kv.is_bucket; }
 
-  /// Appends one line to `held_`. Lines are written in batches, which is much faster than one by
-  /// one.
-  void print_line(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
-    constexpr std::size_t kHeldBytes = 64 << 10;
+  void append_text(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
     if (wanted_.raw) {
       const PairText text = raw_text(kv);
       held_ += text.key;
@@ -159,8 +163,6 @@ class Printer {
       held_ += etcd_key_text(path, kv);
       if (with_value(kv)) append_value_text(held_ += "  ", decoding_path(path), kv, wanted_.shown);
     }
-    held_ += '\n';
-    if (held_.size() >= kHeldBytes) flush();
   }
 
   PairText raw_text(const bolt::KeyValue& kv) const {
@@ -169,9 +171,8 @@ class Printer {
     return {truss::quoted(kv.key), hidden ? tool::hidden_value(kv.value) : truss::quoted(kv.value)};
   }
 
-  void print_json(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
-    std::string text;
-    tool::JsonWriter json(text);
+  void append_json(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
+    tool::JsonWriter json(held_);
     json.begin_object();
     if (values_) json.field("bucket", shown_path(path));
     json.bytes("key", kv.key);
@@ -185,7 +186,6 @@ class Printer {
     if (const auto key = etcd_key(path, kv))
       json.key("keyValue").begin_object().bytes("key", *key).end_object();
     json.end_object();
-    console_.out << text << "\n";
   }
 
   const Image& image_;

@@ -3,18 +3,28 @@
 #include <charconv>
 
 #include "truss/common/base64.h"
+#include "truss/common/coding.h"
 #include "truss/common/text.h"
 
 namespace truss {
 namespace {
 
+/// Whether the eight bytes at `text` are all from 0x20 to 0x7f.
+bool is_ascii_word(const char* text) {
+  constexpr std::uint64_t kEachByte = 0x0101010101010101;
+  const auto word = load_le<std::uint64_t>(text);
+  return ((word | (word - kEachByte * ' ')) & (kEachByte * 0x80)) == 0;
+}
+
 bool is_plain_text(ByteView bytes) {
-  unsigned char bits = 0;
-  for (const char c : bytes) {
-    if (static_cast<unsigned char>(c) < ' ' && c != '\n' && c != '\r' && c != '\t') return false;
-    bits |= static_cast<unsigned char>(c);
+  while (true) {
+    while (bytes.size() >= 8 && is_ascii_word(bytes.data())) bytes.remove_prefix(8);
+    if (bytes.empty()) return true;
+    const auto c = static_cast<unsigned char>(bytes.front());
+    const std::size_t length = c < 0x80 ? 1 : utf8_length(bytes);
+    if (length == 0 || (c < ' ' && c != '\n' && c != '\r' && c != '\t')) return false;
+    bytes.remove_prefix(length);
   }
-  return bits < 0x80 || valid_utf8(bytes);
 }
 
 }  // namespace
@@ -66,24 +76,12 @@ JsonWriter& JsonWriter::value(double number) {
 }
 
 JsonWriter& JsonWriter::bytes(ByteView name, ByteView bytes) {
-  field(name, base64_encode(bytes));
+  key(name).separate();
+  out_ += '"';
+  out_ += base64_encode(bytes);  // No style escapes a character of Base64.
+  out_ += '"';
   key(std::string(name) + "Text");
   return is_plain_text(bytes) ? value(bytes) : value(printable(bytes));
-}
-
-std::string printable(ByteView bytes) {
-  std::string out;
-  append_unquoted(out, bytes);
-  return out;
-}
-
-void append_unquoted(std::string& out, ByteView bytes) {
-  for (std::size_t at = bytes.find('"'); at != ByteView::npos; at = bytes.find('"')) {
-    append_printable(out, bytes.substr(0, at));
-    out += '"';
-    bytes.remove_prefix(at + 1);
-  }
-  append_printable(out, bytes);
 }
 
 }  // namespace truss

@@ -4,6 +4,9 @@
 #include <array>
 #include <utility>
 
+#include "truss/common/escape_table.h"
+#include "truss/common/json_writer.h"
+
 namespace truss {
 namespace {
 
@@ -87,9 +90,6 @@ void append_quoted_ascii(std::string& out, char c) {
   }
 }
 
-// What stands for itself between quotes.
-bool plain_ascii(char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\'; }
-
 /// Decodes a valid UTF-8 sequence of at least two bytes.
 unsigned code_point(ByteView rune) {
   unsigned code = static_cast<unsigned char>(rune.front()) & (0xFFU >> (rune.size() + 1));
@@ -117,6 +117,42 @@ void append_json_unicode(std::string& out, unsigned code) {
 bool is_escaped_in_json(unsigned code, JsonStyle style) {
   if (style == JsonStyle::kLog) return hidden_rune(code);
   return style == JsonStyle::kGo && (code == 0x2028 || code == 0x2029);
+}
+
+/// Returns the table of a form of quoting that `append_ascii` defines for ASCII.
+template <class AppendAscii>
+EscapeTable ascii_table(const AppendAscii& append_ascii) {
+  return EscapeTable([&](std::string& out, char c) {
+    if (static_cast<unsigned char>(c) < 0x80) append_ascii(out, c);
+  });
+}
+
+template <JsonStyle kStyle>
+const EscapeTable& json_table() {
+  static const EscapeTable kTable =
+      ascii_table([](std::string& out, char c) { append_json_ascii(out, c, kStyle); });
+  return kTable;
+}
+
+const EscapeTable& json_table(JsonStyle style) {
+  if (style == JsonStyle::kLog) return json_table<JsonStyle::kLog>();
+  return style == JsonStyle::kGo ? json_table<JsonStyle::kGo>()
+                                 : json_table<JsonStyle::kProtobuf>();
+}
+
+/// Appends `bytes` like Go's %q, but takes the texts of ASCII characters from `ascii`.
+void append_like_go(std::string& out, ByteView bytes, const EscapeTable& ascii) {
+  while (!(bytes = ascii.append(out, bytes)).empty()) {
+    const std::size_t length = utf8_length(bytes);
+    if (length == 0) {
+      append_byte(out, bytes[0]);
+    } else if (const unsigned code = code_point(bytes.substr(0, length)); hidden_rune(code)) {
+      append_unicode(out, code);
+    } else {
+      out += bytes.substr(0, length);
+    }
+    bytes.remove_prefix(length == 0 ? 1 : length);
+  }
 }
 
 }  // namespace
@@ -178,19 +214,13 @@ std::string percent_decode(std::string_view text, bool plus_is_blank) {
 }
 
 void append_json_string(std::string& out, ByteView text, JsonStyle style) {
-  const auto is_plain = [](char c) { return plain_ascii(c) && c != '<' && c != '>' && c != '&'; };
+  const EscapeTable& ascii = json_table(style);
   out += '"';
-  while (true) {
-    const ByteView plain(text.begin(), std::ranges::find_if_not(text, is_plain));
-    out += plain;
-    text.remove_prefix(plain.size());
-    if (text.empty()) break;
+  while (!(text = ascii.append(out, text)).empty()) {
     const std::size_t length = utf8_length(text);
     const ByteView rune = text.substr(0, length == 0 ? 1 : length);
     if (length == 0) {
       out += style == JsonStyle::kProtobuf ? "\xef\xbf\xbd" : "\\ufffd";
-    } else if (length == 1) {
-      append_json_ascii(out, text[0], style);
     } else if (const unsigned code = code_point(rune); is_escaped_in_json(code, style)) {
       append_json_unicode(out, code);
     } else {
@@ -202,30 +232,30 @@ void append_json_string(std::string& out, ByteView text, JsonStyle style) {
 }
 
 void append_printable(std::string& out, ByteView bytes) {
-  while (!bytes.empty()) {
-    const auto plain =
-        static_cast<std::size_t>(std::ranges::find_if_not(bytes, plain_ascii) - bytes.begin());
-    out += bytes.substr(0, plain);
-    bytes.remove_prefix(plain);
-    if (bytes.empty()) return;
-    const std::size_t length = utf8_length(bytes);
-    if (length == 0) {
-      append_byte(out, bytes[0]);
-    } else if (length == 1) {
-      append_quoted_ascii(out, bytes[0]);
-    } else if (const unsigned code = code_point(bytes.substr(0, length)); hidden_rune(code)) {
-      append_unicode(out, code);
-    } else {
-      out += bytes.substr(0, length);
-    }
-    bytes.remove_prefix(length == 0 ? 1 : length);
-  }
+  static const EscapeTable kAscii = ascii_table(append_quoted_ascii);
+  append_like_go(out, bytes, kAscii);
+}
+
+void append_unquoted(std::string& out, ByteView bytes) {
+  static const EscapeTable kAscii = ascii_table([](std::string& text, char c) {
+    c == '"' ? text.push_back(c) : append_quoted_ascii(text, c);
+  });
+  append_like_go(out, bytes, kAscii);
+}
+
+std::string printable(ByteView bytes) {
+  std::string out;
+  out.reserve(bytes.size());
+  append_unquoted(out, bytes);
+  return out;
 }
 
 std::string quoted(ByteView bytes) {
-  std::string out = "\"";
-  append_printable(out, bytes);
-  return out += '"';
+  std::string out;
+  out.reserve(bytes.size() + 2);
+  append_printable(out += '"', bytes);
+  out += '"';
+  return out;
 }
 
 std::string go_text(ByteView text) {

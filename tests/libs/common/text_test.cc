@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "truss/common/base64.h"
 #include "truss/common/format.h"
 #include "truss/common/json_writer.h"
 
@@ -66,6 +67,37 @@ TEST_CASE("text: quoted as Go's %q") {
   CHECK(truss::quoted("\xc2\x85\xc2\xa1\xc2\xad") == "\"\\u0085\xc2\xa1\\u00ad\"");
   CHECK(truss::quoted("\xe2\x80\x8b\xe2\x82\xac\xf3\xa0\x81\x81") ==
         "\"\\u200b\xe2\x82\xac\\U000e0041\"");
+}
+
+TEST_CASE("text: long text is escaped like its parts, wherever a character is") {
+  for (const ByteView special : {"\"", "\x01", "\xc3\xa9", "\xff", "\xe2\x80\xa8"}) {
+    for (std::size_t before = 0; before < 520; ++before) {
+      std::string expected;
+      for (std::size_t i = 0; i < before; ++i) expected += "\\u003c";
+      const std::string head(before, '<');
+      const std::string text = head + std::string(special) + "z";
+      CHECK(json(text) == '"' + expected + json(std::string(special) + "z").substr(1));
+      CHECK(printable(text) == head + printable(special) + "z");
+    }
+  }
+  CHECK(printable("a\"b\\\n") == R"(a"b\\\n)");
+}
+
+TEST_CASE("text: one byte at any position decides whether a value is shown as text") {
+  const auto shown = [](const std::string& bytes) {
+    const std::string object = json_object([&](JsonWriter& out) { out.bytes("v", bytes); });
+    const std::string head = R"({"v":")" + base64_encode(bytes) + R"(","vText":)";
+    REQUIRE(object.starts_with(head));
+    return object.substr(head.size(), object.size() - head.size() - 1);
+  };
+  for (std::size_t at = 0; at < 20; ++at) {
+    for (int byte = 0; byte < 256; ++byte) {
+      std::string bytes = std::string(20, ' ') + "\\\xc3\xa9";
+      bytes[at] = static_cast<char>(byte);
+      const bool is_text = (byte >= ' ' && byte < 0x80) || byte == 9 || byte == 10 || byte == 13;
+      CHECK(shown(bytes) == json(is_text ? bytes : printable(bytes)));
+    }
+  }
 }
 
 TEST_CASE("text: UTF-8 both ways") {

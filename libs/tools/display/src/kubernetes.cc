@@ -7,6 +7,7 @@
 #include <isa-l/igzip_lib.h>
 
 #include <algorithm>
+#include <cstring>
 #include <map>
 #include <memory>
 #include <optional>
@@ -107,7 +108,10 @@ constexpr FieldType kMetadata[] = {
 constexpr FieldType kAnyObject[] = {{1, "metadata", Form::kMessage, false, kMetadata}, {}};
 constexpr FieldType kSummarized[] = {{1, "metadata", Form::kMessage, false, &kMetadata[1]}, {}};
 
-bool contains(ByteView text, ByteView part) { return text.find(part) != ByteView::npos; }
+/// ByteView::find() would stop at each occurrence of the first byte, such as each quote of JSON.
+bool contains(ByteView text, ByteView part) {
+  return !text.empty() && ::memmem(text.data(), text.size(), part.data(), part.size()) != nullptr;
+}
 
 /// Whether `text` can be a name, a UID or a time. A corrupt length makes a field include its
 /// neighbors, whose protobuf tags fail this test.

@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "truss/common/escape_table.h"
 #include "truss/display/protobuf_log.h"
 #include "truss/proto/legacy.pb.h"
 #include "truss/proto/raft_internal.pb.h"
@@ -49,19 +50,18 @@ std::unique_ptr<Message> parse(ByteView payload) {
   return out ? std::move(out) : parsed<etcdserverpb::Request>(payload);
 }
 
-bool is_secret(const std::string& name) {
+bool is_secret(ByteView name) {
   return name == "password" || name == "hashedPassword" || name == "simple_token";
 }
-bool is_value(const std::string& name) {
-  return name == "value" || name == "Val" || name == "PrevValue";
-}
+bool is_value(ByteView name) { return name == "value" || name == "Val" || name == "PrevValue"; }
 
 /// Fields that are set, as etcd declares them: the header before what it belongs to.
 std::vector<const FieldDescriptor*> fields_of(const Message& message) {
   std::vector<const FieldDescriptor*> out;
   message.GetReflection()->ListFields(message, &out);
-  std::stable_partition(out.begin(), out.end(),
-                        [](const auto* field) { return field->name() == "header"; });
+  const auto header = std::ranges::find_if(
+      out, [](const auto* field) { return ByteView(field->name()) == "header"; });
+  if (header != out.end()) std::rotate(out.begin(), header, header + 1);
   return out;
 }
 
@@ -134,6 +134,7 @@ void append_escaped(std::string& out, char c) {
     out += {'\\', kLetters[at]};
     return;
   }
+  if (c >= ' ' && c < 0x7f) return out.push_back(c);
   const auto digit = [c](int shift) {
     return static_cast<char>('0' + (static_cast<unsigned char>(c) >> shift & 7));
   };
@@ -143,27 +144,20 @@ void append_escaped(std::string& out, char c) {
 
 /// *Source:* gogo/protobuf's text form, which etcd's tools print.
 void append_quoted(std::string& out, ByteView bytes) {
-  const auto plain = [](char c) { return c >= ' ' && c < 0x7f && c != '"' && c != '\\'; };
-  out += '"';
-  for (std::size_t at = 0; at < bytes.size();) {
-    std::size_t end = at;
-    while (end < bytes.size() && plain(bytes[end])) ++end;
-    out.append(bytes.substr(at, end - at));
-    if (end < bytes.size()) append_escaped(out, bytes[end]);
-    at = end + 1;
-  }
+  static const EscapeTable kEscapes(append_escaped);
+  kEscapes.append(out += '"', bytes);
   out += '"';
 }
 
 void append_text(std::string& out, const Message& message, Values values);
 
 void append_item(std::string& out, const Item& item, Values values) {
-  const std::string name(item.field->name());
-  out += name + ":";
+  const ByteView name = item.field->name();
+  out.append(name) += ':';
   if (item.field->cpp_type() == FieldDescriptor::CPPTYPE_MESSAGE) {
-    out += "<";
+    out += '<';
     append_text(out, item.inner(), values);
-    out += ">";
+    out += '>';
   } else if (item.field->cpp_type() != FieldDescriptor::CPPTYPE_STRING) {
     out += item.scalar();
   } else if (is_secret(name)) {
@@ -174,7 +168,7 @@ void append_item(std::string& out, const Item& item, Values values) {
     std::string scratch;
     append_quoted(out, item.bytes(scratch));
   }
-  out += " ";
+  out += ' ';
 }
 
 void append_text(std::string& out, const Message& message, Values values) {
@@ -199,7 +193,7 @@ void write_value(tool::JsonWriter& json, const Item& item, Values values) {
   const auto type = item.field->cpp_type();
   if (type == FieldDescriptor::CPPTYPE_MESSAGE) return write_object(json, item.inner(), values);
   if (type == FieldDescriptor::CPPTYPE_STRING) {
-    json.value(is_secret(std::string(item.field->name())) ? "<value removed>" : item.bytes());
+    json.value(is_secret(item.field->name()) ? "<value removed>" : item.bytes());
     return;
   }
   const std::string text = item.scalar();
@@ -237,6 +231,7 @@ std::string fields_text(ByteView payload, Values values) {
   if (const auto* legacy = dynamic_cast<const etcdserverpb::Request*>(message.get()))
     return legacy_text(*legacy, values);
   std::string out;
+  out.reserve(payload.size() * 2);
   append_text(out, *message, values);
   return out;
 }
