@@ -69,7 +69,7 @@ Cells cells_of(const Image& image, const Census& census, std::size_t pages_per_c
   }
   // The caller reports corruption, and the revisions behind it remain overhead.
   if (etcd)
-    (void)for_each_revision(image, [&](const StoredRevision& r) {
+    (void)for_each_revision(image, census, [&](const StoredRevision& r) {
       const auto end =
           static_cast<std::uint64_t>(r.stored.data() - image.view().base) + r.stored.size();
       cells.assign(r.live ? kLive : kHistory, end - r.bytes, r.bytes);

@@ -1,5 +1,7 @@
 #include "truss/bolttool/page_place.h"
 
+#include <algorithm>
+
 #include "truss/bolttool/page_header.h"
 
 namespace truss::bolttool {
@@ -20,6 +22,8 @@ bool leads_to(const bolt::View& view, std::uint64_t root, ByteView key, std::uin
 /// Searches the root bucket and the top-level buckets for page `id`. Returns nullopt if the search
 /// does not reach it. The buckets are searched only if the top level is a single page.
 std::optional<PagePlace> find_place(const Image& image, std::uint64_t id) {
+  if (id < std::min(bolt::kFirstDataPage, image.view().page_limit))
+    return PagePlace{use_name(PageUse::kMeta)};
   bolt::PageRef page;
   ByteView key;
   if (!image.view().load(id, page) || page.count == 0 || !page.key(0, key)) return std::nullopt;

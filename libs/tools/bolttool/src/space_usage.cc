@@ -1,8 +1,11 @@
 #include "truss/bolttool/space_usage.h"
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
 
+#include <deque>
 #include <numeric>
+#include <utility>
 
 #include "truss/bolttool/buckets.h"
 #include "truss/bolttool/typed_names.h"
@@ -16,7 +19,41 @@ namespace truss::bolttool {
 namespace {
 
 using Rows = std::vector<UsageRow>;
-using WeightsByKey = absl::flat_hash_map<ByteView, Weight>;
+/// Each name occurs once.
+using WeightsByKey = std::deque<std::pair<ByteView, Weight>>;
+
+/// Finds the entries of a WeightsByKey by name. A hash map of the entries themselves would need up
+/// to three times their memory while it grows, and would not keep them in the order of the file.
+class WeightIndex {
+ public:
+  /// `weights` is borrowed and empty. Room for `expected` names costs one byte each until it is
+  /// used.
+  explicit WeightIndex(WeightsByKey& weights, std::size_t expected = 0) : weights_(weights) {
+    entries_.reserve(expected);
+  }
+
+  /// Returns the weight of `name`, and appends an entry if the name is new.
+  Weight& operator[](ByteView name) {
+    const auto append = [&](const auto& construct) {
+      construct(&weights_.emplace_back(name, Weight()));
+    };
+    return (*entries_.lazy_emplace(name, append))->second;
+  }
+
+ private:
+  using Entry = WeightsByKey::value_type;
+  /// The hash function and the equality of entries and names.
+  struct ByName {
+    using is_transparent = void;
+    static ByteView name_of(ByteView name) { return name; }
+    static ByteView name_of(const Entry* entry) { return entry->first; }
+    std::size_t operator()(const auto& a) const { return absl::Hash<ByteView>()(name_of(a)); }
+    bool operator()(const auto& a, const auto& b) const { return name_of(a) == name_of(b); }
+  };
+
+  WeightsByKey& weights_;
+  absl::flat_hash_set<Entry*, ByName, ByName> entries_;
+};
 
 Weight weight_of(const StoredRevision& r) {
   return {.live = r.live ? r.bytes : 0,
@@ -31,11 +68,18 @@ struct OtherPairs {
   std::uint64_t undecodable = 0;  ///< The others are the empty records of revision bumps.
 };
 
+std::uint64_t count_revisions(const Census& census) {
+  const auto keys =
+      std::ranges::find(census.buckets, std::vector<ByteView>{"key"}, &BucketUse::path);
+  return keys == census.buckets.end() ? 0 : keys->pairs;
+}
+
 /// Calls `visit` for each revision, after adding it to `keys`.
-Result<OtherPairs> scan_revisions(const Image& image, WeightsByKey& keys,
+Result<OtherPairs> scan_revisions(const Image& image, const Census& census, WeightsByKey& keys,
                                   const std::function<void(const StoredRevision&)>& visit) {
   TRUSS_ASSIGN(const bolt::Bucket bucket, find_bucket(image, {"key"}));
   OtherPairs other;
+  WeightIndex index(keys, count_revisions(census));
   TRUSS_TRY(for_each_pair(image, bucket, true, [&](const bolt::KeyValue& kv) {
     const ByteView stored(kv.key.data(), kv.key.size() + kv.value.size());
     const std::uint64_t bytes = bolt::kElementBytes + stored.size();
@@ -46,7 +90,7 @@ Result<OtherPairs> scan_revisions(const Image& image, WeightsByKey& keys,
       other.undecodable += at && kv.value.empty() ? 0U : 1U;
       return true;
     }
-    Weight& weight = keys[record->key];
+    Weight& weight = index[record->key];
     const StoredRevision revision{at->revision.main,
                                   record->key,
                                   record->lease,
@@ -95,21 +139,38 @@ Rows largest(const Groups& groups, std::uint64_t most, bool by_count, const Name
 /// Groups the keys that start with `parent` by their first `depth` path segments.
 WeightsByKey group_by_prefix(const WeightsByKey& keys, ByteView parent, std::uint64_t depth) {
   WeightsByKey groups;
+  WeightIndex index(groups);
   for (const auto& [key, weight] : keys)
-    if (key.starts_with(parent)) groups[prefix_of(key, depth)].add(weight);
+    if (key.starts_with(parent)) index[prefix_of(key, depth)].add(weight);
   return groups;
 }
 
 /// A few large parts explain a prefix, but thousands of small ones would only hide it.
-bool are_informative(const WeightsByKey& parts, std::uint64_t all_bytes) {
+bool are_informative(std::vector<std::uint64_t> sizes, std::uint64_t all_bytes) {
   constexpr std::size_t kLeading = 5, kMostParts = 100;
-  std::vector<std::uint64_t> sizes;
-  for (const auto& [prefix, weight] : parts) sizes.push_back(weight.total());
   std::ranges::sort(sizes, std::greater());
   const std::uint64_t sum = std::reduce(sizes.begin(), sizes.end());
   if (sizes.size() <= kMostParts && sum >= all_bytes / 10 * 9) return true;
   sizes.resize(std::min(sizes.size(), kLeading));
   return std::reduce(sizes.begin(), sizes.end()) >= sum / 2;
+}
+
+/// Returns the groups of group_by_prefix() if they are informative.
+std::optional<WeightsByKey> informative_parts(const WeightsByKey& keys, ByteView parent,
+                                              std::uint64_t depth, std::uint64_t all_bytes) {
+  // Merged parts are fewer and larger, so they are informative if the parts are. Merging by hash
+  // thus rules out a directory for each key without holding all those directories.
+  std::vector<std::uint64_t> sizes(4096);
+  for (const auto& [key, weight] : keys) {
+    if (key.starts_with(parent))
+      sizes[absl::Hash<ByteView>()(prefix_of(key, depth)) % sizes.size()] += weight.total();
+  }
+  std::erase(sizes, 0U);
+  if (!are_informative(std::exchange(sizes, {}), all_bytes)) return std::nullopt;
+  WeightsByKey parts = group_by_prefix(keys, parent, depth);
+  for (const auto& [prefix, weight] : parts) sizes.push_back(weight.total());
+  if (!are_informative(std::move(sizes), all_bytes)) return std::nullopt;
+  return parts;
 }
 
 /// Starts with one path segment, and subdivides each prefix that holds most of the bytes.
@@ -122,10 +183,10 @@ WeightsByKey group_by_useful_prefix(const WeightsByKey& keys, std::uint64_t all_
     if (dominant == groups.end()) break;
     const ByteView parent = dominant->first;
     if (prefix_of(parent, depth - 2).size() == parent.size()) break;  // It has no subdirectories.
-    const WeightsByKey parts = group_by_prefix(keys, parent, depth);
-    if (!are_informative(parts, all_bytes)) break;
+    const auto parts = informative_parts(keys, parent, depth, all_bytes);
+    if (!parts) break;
     groups.erase(dominant);
-    groups.insert(parts.begin(), parts.end());
+    groups.insert(groups.end(), parts->begin(), parts->end());
   }
   return groups;
 }
@@ -294,10 +355,10 @@ struct SpaceUsage::Impl {
   OtherPairs other{};
 };
 
-Result<> for_each_revision(const Image& image,
+Result<> for_each_revision(const Image& image, const Census& census,
                            const std::function<void(const StoredRevision&)>& visit) {
   WeightsByKey keys;
-  TRUSS_TRY(scan_revisions(image, keys, visit));
+  TRUSS_TRY(scan_revisions(image, census, keys, visit));
   return {};
 }
 
@@ -314,7 +375,7 @@ Result<SpaceUsage> SpaceUsage::read(const Image& image, const Census& census, bo
     impl->all.add(weight_of(r));
   };
   if (etcd) {
-    TRUSS_ASSIGN(impl->other, scan_revisions(image, impl->keys, add));
+    TRUSS_ASSIGN(impl->other, scan_revisions(image, census, impl->keys, add));
     TRUSS_TRY(impl->leases.read_stored(image));
   }
   return SpaceUsage(std::move(impl));

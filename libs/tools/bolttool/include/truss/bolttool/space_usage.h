@@ -87,7 +87,7 @@ struct StoredRevision {
 };
 
 /// Visits every decodable revision, from the newest to the oldest. Errors: kCorruption, kNotFound.
-Result<> for_each_revision(const Image& image,
+Result<> for_each_revision(const Image& image, const Census& census,
                            const std::function<void(const StoredRevision&)>& visit);
 
 /// Describes what uses the space in a file. It holds about 60 bytes for each key, and borrows the
