@@ -256,7 +256,8 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
     TRUSS_TRY(result.lend([&](const std::string& made) {
       return salvage_history(
           session.temporaries,
-          {db_path(session.files, path), arguments.wal_dir, made, arguments.out.in_place},
+          {db_path(session.files, path), arguments.wal_dir, made, arguments.out.in_place,
+           session.files.stat(arguments.file).value_or(FileInfo()).directory},
           salvaged);
     }));
     if (!arguments.out.in_place && salvaged.missing) TRUSS_TRY(seal(result.file()));

@@ -88,6 +88,24 @@ def test_boltctl_needs_the_wal_of_a_directory(lab):
     boltctl("salvage", member.data, "--to", out, "--force", "--wal-dir", wal)
 
 
+@pytest.mark.parametrize("emptied", [False, True])
+def test_salvage_reports_a_wal_that_ends_before_the_database(lab, emptied):
+    member = lab.member(TRUSS, *QUICK)
+    member.put("first")
+    member.stop()
+    data = DataDir(member.data)
+    old_wal = data.wal.read_bytes()
+    member.start().put("second")
+    member.stop()
+    data.wal.write_bytes(b"" if emptied else old_wal)
+    (data.wal.parent / "last-sync").unlink()
+    report = boltctl("salvage", data.path, "--to", salvaged := lab.dir / "salvaged.db", "-o", "json", code=1).json
+    assert not report["whole"] and report["affectedKeysUnknown"] and "may be missing" in report["damage"][0]
+    assert b"truss-incomplete" in salvaged.read_bytes() and snapctl("status", salvaged, "-o", "json").json["liveKeys"] == 2
+    boltctl("salvage", data.db, "--to", alone := lab.dir / "alone.db")
+    assert b"truss-incomplete" not in alone.read_bytes()
+
+
 @pytest.fixture(scope="module")
 def killed(module_lab):
     """etcd with four keys. Its WAL ends with the entry of the last key, which no file shows as committed."""

@@ -10,6 +10,7 @@
 #include "truss/snap/image.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/newer_entries.h"
+#include "truss/waltool/wal_tail.h"
 
 // salvage_history() runs after the page-level salvage, and changes its result in these steps:
 // 1. It removes the records that cannot be decoded, if there are any.
@@ -129,6 +130,21 @@ bool has_etcd_buckets(FileSystem& fs, const std::string& path) {
          tx->bucket(schema::bucket_name(schema::BucketId::kMembersRemoved)).value_or(std::nullopt);
 }
 
+/// Reports a WAL that cannot supply every acknowledged write after the database `dir.db`, by the
+/// rule with which `snapctl cut` rejects a directory.
+void check_wal_tail(FileSystem& fs, const waltool::DataDir& dir, Salvaged& salvaged) {
+  const auto evidence = waltool::gather(fs, dir);
+  if (evidence && !evidence->db) return;  // salvage_history() reports an unusable database.
+  const std::string loss =
+      evidence ? waltool::plan_tail(*evidence).problem : evidence.error().message;
+  if (loss.empty()) return;
+  salvaged.has_lost_entries = true;
+  waltool::Refill& log = salvaged.refilled;
+  if (log.unknown_keys.empty()) log.unknown_keys = "the result may lack acknowledged writes";
+  if (log.damage.empty() && log.why_not.empty())
+    salvaged.damage.push_back("acknowledged writes may be missing: " + loss);
+}
+
 Result<> replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageLosses& losses,
                     Salvaged& salvaged) {
   const auto where = waltool::locate(fs, files.source, files.wal_dir);
@@ -154,6 +170,10 @@ Result<> replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageL
       refilled ? *std::move(refilled) : waltool::Refill{.why_not = refilled.error().message};
   salvaged.damage.insert(salvaged.damage.end(), salvaged.refilled.damage.begin(),
                          salvaged.refilled.damage.end());
+  if (!files.is_directory || files.in_place) return {};
+  waltool::DataDir with_result = *where;
+  with_result.db = files.result;
+  check_wal_tail(fs, with_result, salvaged);
   return {};
 }
 
@@ -202,6 +222,7 @@ AffectedKeys Salvaged::affected_keys() const {
 }
 
 bool Salvaged::may_lack_records() const {
+  if (has_lost_entries) return true;
   if (refilled.rebuilt) return false;
   const bool lost_pages =
       report.open_gaps > 0 || report.homeless || report.doubtful_pages || report.conflicts > 0;

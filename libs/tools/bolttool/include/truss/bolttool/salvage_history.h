@@ -23,9 +23,10 @@ enum class SnapshotHash { kNone, kValid, kWrong };
 struct Salvaged {
   SalvageReport report;
   waltool::Refill refilled;
-  bool has_log = false;         ///< the member's WAL was found and could be processed
-  bool has_older_loss = false;  ///< only the versions of the keys show that something is wrong
-  std::string newer_entries;    ///< why the database may lack writes of a WAL that was not found
+  bool has_log = false;           ///< the member's WAL was found and could be processed
+  bool has_older_loss = false;    ///< only the versions of the keys show that something is wrong
+  bool has_lost_entries = false;  ///< the named directory's WAL may lack acknowledged writes
+  std::string newer_entries;      ///< why the database may lack writes of a WAL that was not found
   std::optional<schema::MissingHistory> missing;  ///< set for every etcd database
   SnapshotHash hash = SnapshotHash::kNone;
   std::vector<std::string> damage;  ///< one line for each finding that belongs to no page
@@ -49,15 +50,17 @@ struct Salvaged {
   }
   AffectedKeys affected_keys() const;
   /// Whether the result may lack records, or have wrong ones, as of the last entry that it has
-  /// applied. A result that only lacks later entries is a complete, older state.
+  /// applied. A result that only lacks later entries is a complete, older state, unless the named
+  /// data directory has lost those entries.
   bool may_lack_records() const;
 };
 
 struct SalvageFiles {
   std::string source;
-  std::string wal_dir;    ///< empty unless the WAL is outside the data directory
-  std::string result;     ///< the file that salvage() has written; no process has it open
-  bool in_place = false;  ///< `result` will replace `source`
+  std::string wal_dir;        ///< empty unless the WAL is outside the data directory
+  std::string result;         ///< the file that salvage() has written; no process has it open
+  bool in_place = false;      ///< `result` will replace `source`
+  bool is_directory = false;  ///< the user has named the data directory of `source`
 };
 
 /// Completes `salvaged`, whose `report` is set. Checks the hash of a snapshot. For an etcd
