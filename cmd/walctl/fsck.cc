@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <array>
 #include <ostream>
 
 #include "session.h"
@@ -13,24 +14,19 @@
 namespace truss::walctl {
 namespace {
 
+using tool::Record;
 using waltool::Evidence;
 using waltool::Fault;
 using waltool::IndexRange;
 using waltool::Judgement;
-using waltool::MemberStart;
+using waltool::RepairKind;
 
-// Keys shown of what is lost.
+/// The number of lost keys that the report shows at most.
 constexpr std::size_t kMaxKeys = 64;
 
-struct LostKey {
-  raft::Index index;
-  std::string key;
-  std::string operation;
-};
-
-/// Keys of lost entries that still decode, though no CRC vouches for them.
-std::vector<LostKey> lost_keys(const Evidence& evidence, const Judgement& judgement) {
-  std::vector<LostKey> out;
+/// Returns the keys of the lost entries that can still be decoded, although their CRCs are wrong.
+std::vector<Record> lost_keys(const Evidence& evidence, const Judgement& judgement) {
+  std::vector<Record> out;
   for (const Fault& fault : evidence.faults) {
     for (const waltool::Suspect& suspect : fault.suspects) {
       const bool lost = std::ranges::any_of(judgement.lost, [&](const IndexRange& range) {
@@ -41,205 +37,120 @@ std::vector<LostKey> lost_keys(const Evidence& evidence, const Judgement& judgem
           suspect.conf_change ? raft::EntryType::kConfChange : raft::EntryType::kNormal;
       const auto operation = waltool::decode_operation(type, suspect.data);
       for (const auto& touch : operation.touches) {
-        if (out.size() < kMaxKeys)
-          out.push_back(
-              {suspect.index, std::string(touch.key), waltool::operation_name(touch.kind)});
+        if (out.size() == kMaxKeys) return out;
+        const std::string name = waltool::operation_name(touch.kind);
+        Record& key = out.emplace_back().also("index", suspect.index.value());
+        key.also("operation", name).also("key", tool::Bytes{std::string(touch.key)});
+        key.verbatim("entry " + std::to_string(suspect.index.value()) + " appears to be: " + name +
+                     " " + truss::quoted(touch.key) + "\n");
       }
     }
   }
   return out;
 }
 
-const char* repair_name(waltool::RepairKind kind) {
-  switch (kind) {
-    case waltool::RepairKind::kNone:
-      return "none";
-    case waltool::RepairKind::kTrim:
-      return "trim";
-    case waltool::RepairKind::kRebuild:
-      return "rebuild";
-    case waltool::RepairKind::kAdopt:
-      return "adopt";
-    case waltool::RepairKind::kGoBack:
-      return "go-back";
-    case waltool::RepairKind::kMembers:
-      return "members";
-    case waltool::RepairKind::kRecover:
-      return "recover";
-    case waltool::RepairKind::kRefused:
-      break;
-  }
-  return "refused";
-}
-
 std::string range_text(const IndexRange& range) {
   return std::to_string(range.first.value()) + ".." + std::to_string(range.last.value());
 }
 
-std::string ranges_text(const std::vector<IndexRange>& ranges) {
-  return join_words(ranges, ", ", [](const IndexRange& range) { return range_text(range); });
+std::vector<std::uint64_t> bounds(const IndexRange& range) {
+  return {range.first.value(), range.last.value()};
 }
 
-void write_range(tool::JsonWriter& json, const IndexRange& range) {
-  json.begin_array().value(range.first.value()).value(range.last.value()).end_array();
-}
-
-void write_ranges(tool::JsonWriter& json, const char* key, const std::vector<IndexRange>& ranges) {
-  json.key(key).begin_array();
-  for (const IndexRange& range : ranges) write_range(json, range);
-  json.end_array();
-}
-
-void write_lines(tool::JsonWriter& json, const char* key, const std::vector<std::string>& lines) {
-  json.key(key).begin_array();
-  for (const std::string& line : lines) json.value(line);
-  json.end_array();
-}
-
-tool::Table fault_table(const Evidence& evidence) {
-  tool::Table table({{"FAULT", "kind"},
-                     {"SEGMENT", "segment"},
-                     {"BEGIN", "begin"},
-                     {"END", "end"},
-                     {"RECORDS FOLLOW", "resumed"},
-                     {"DETAIL", "detail"}});
-  for (const Fault& fault : evidence.faults) {
-    table.add({waltool::fault_name(fault.kind), evidence.segments[fault.segment].name.file_name(),
-               fault.begin, fault.end, fault.resumed, fault.detail});
-  }
-  return table;
-}
-
-void write_member_start(tool::JsonWriter& json, const MemberStart& member) {
-  if (!member) return;
-  json.key("member").begin_object().field("outcome", waltool::outcome_name(member->outcome));
-  json.key("cases").begin_array();
-  for (const recovery::Case row : member->cases) json.value(name_of(row));
-  json.end_array().field("detail", member->detail).end_object();
-}
-
-void write_json(std::ostream& out, const Evidence& evidence, const Judgement& judgement,
-                const MemberStart& member, const std::string& next) {
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object().field("verdict", waltool::verdict_name(judgement.verdict));
+void add_verdict(Record& out, const Evidence& evidence, const Judgement& judgement) {
+  std::string line = waltool::verdict_name(judgement.verdict);
+  out.also("verdict", line);
   if (!judgement.lost.empty()) {
-    json.key("lost");
-    write_range(json, {judgement.lost.front().first, judgement.lost.back().last});
-    write_ranges(json, "lostRanges", judgement.lost);
+    const IndexRange all{judgement.lost.front().first, judgement.lost.back().last};
+    line += " " + range_text(all);
+    out.also("lost", bounds(all)).also("lostRanges", tool::each(judgement.lost, bounds));
   } else if (judgement.verdict == waltool::Verdict::kLost) {
-    write_ranges(json, "lost", {});
-    write_ranges(json, "lostRanges", {});
+    out.also("lost", std::vector<int>()).also("lostRanges", std::vector<int>());
   }
-  write_ranges(json, "covered", judgement.covered);
-  json.field("committed", judgement.committed.value()).field("committedBy", judgement.committed_by);
-  json.field("needed", judgement.needed.value());
-  json.field("lastIndex", evidence.entries.last().value());
-  if (evidence.db) json.field("consistentIndex", evidence.db->meta.consistent_index);
-  json.key("faults");
-  fault_table(evidence).write_json(json);
-  json.key("lostKeys").begin_array();
-  for (const LostKey& key : lost_keys(evidence, judgement)) {
-    json.begin_object().field("index", key.index.value()).field("operation", key.operation);
-    json.bytes("key", key.key).end_object();
-  }
-  json.end_array();
-  json.field("refusal", judgement.refusal);
-  write_lines(json, "why", judgement.why);
-  write_lines(json, "cannotExclude", judgement.cannot_exclude);
-  if (!evidence.full_volumes.empty()) {
-    json.key("fullVolumes").begin_array();
-    for (const waltool::FullVolume& volume : evidence.full_volumes) {
-      json.begin_object().field("dir", volume.dir).field("freeBytes", volume.free_bytes);
-      json.field("neededBytes", volume.needed_bytes).field("lacksInodes", volume.lacks_inodes);
-      json.end_object();
-    }
-    json.end_array();
-  }
-  json.field("before37", judgement.before_3_7);
-  json.key("releases");
-  release_table(evidence).write_json(json);
-  const auto& plan = judgement.repair;
-  json.key("repair").begin_object().field("kind", repair_name(plan.kind));
-  if (plan.kind == waltool::RepairKind::kTrim) json.field("offset", plan.trim_offset);
-  if (plan.kind == waltool::RepairKind::kRebuild) {
-    json.field("from", plan.base.index.value()).field("newSnapshot", plan.new_snapshot);
-    write_ranges(json, "givenUp", plan.given_up);
-    write_lines(json, "aside", plan.aside);
-  }
-  json.field("lastIndex", plan.last.value()).end_object();
-  write_member_start(json, member);
-  json.field("next", next).end_object();
-  out << text << "\n";
+  out.line(line).also("covered", tool::each(judgement.covered, bounds));
+  out.also("committed", judgement.committed.value()).also("committedBy", judgement.committed_by);
+  out.also("needed", judgement.needed.value()).also("lastIndex", evidence.entries.last().value());
+  if (evidence.db) out.also("consistentIndex", evidence.db->meta.consistent_index);
 }
 
 /// The table of faults is too wide for a terminal, which gets one sentence for each fault.
-void print_faults(tool::Console& console, const Evidence& evidence, tool::Format format) {
-  if (evidence.faults.empty()) return;
-  console.out << "\n";
-  if (console.columns == 0) {
-    console.out << fault_table(evidence).render(format);
-    return;
-  }
+void add_faults(Record& out, const Evidence& evidence, bool terminal) {
+  std::vector<Record> rows;
+  std::vector<Record> sentences;
   for (const Fault& fault : evidence.faults) {
-    print_line(console, std::string(waltool::fault_name(fault.kind)) + " in " +
-                            evidence.segments[fault.segment].name.file_name() + ", bytes " +
-                            std::to_string(fault.begin) + " to " + std::to_string(fault.end) +
-                            (fault.resumed ? ", with records after it: " : ": ") + fault.detail);
+    const std::string kind = waltool::fault_name(fault.kind);
+    const std::string segment = evidence.segments[fault.segment].name.file_name();
+    Record& row = rows.emplace_back().add("FAULT", "kind", kind).add("SEGMENT", "segment", segment);
+    row.add("BEGIN", "begin", fault.begin).add("END", "end", fault.end);
+    row.add("RECORDS FOLLOW", "resumed", fault.resumed).add("DETAIL", "detail", fault.detail);
+    sentences.emplace_back().prose(
+        kind + " in " + segment + ", bytes " + std::to_string(fault.begin) + " to " +
+        std::to_string(fault.end) + (fault.resumed ? ", with records after it: " : ": ") +
+        fault.detail);
   }
-}
-
-std::string repair_text(const Evidence& evidence, const waltool::RepairPlan& plan) {
-  std::string out = std::string("repair: ") + repair_name(plan.kind);
-  const std::string base = std::to_string(plan.base.index.value());
-  if (plan.kind == waltool::RepairKind::kTrim)
-    out += " the last segment at offset " + std::to_string(plan.trim_offset);
-  if (plan.kind == waltool::RepairKind::kRebuild) {
-    out += " the WAL (snapshot index " + base + ", last index " +
-           std::to_string(plan.last.value()) + ")";
-    if (!plan.given_up.empty()) out += ", and discard entries " + ranges_text(plan.given_up);
-    if (evidence.has_snap_dir && (!evidence.db || evidence.db_lost()) &&
-        plan.base.index == raft::Index())
-      out += "; the next start then rebuilds the database from the WAL";
+  if (terminal) {
+    out.also("faults", rows).list("", sentences, "\n");
+  } else {
+    out.table("faults", rows, "\n");
   }
-  if (plan.kind == waltool::RepairKind::kGoBack) out += " to the previous database transaction";
-  if (plan.kind == waltool::RepairKind::kAdopt)
-    out += " the database received with the snapshot at entry " + base;
-  return out;
-}
-
-void write_text(tool::Console& console, const Evidence& evidence, const Judgement& judgement,
-                const MemberStart& member, tool::Format format) {
-  std::ostream& out = console.out;
-  const auto paragraph = [&](const std::string& line) {
-    out << "\n";
-    print_line(console, line);
-  };
-  out << waltool::verdict_name(judgement.verdict);
-  if (!judgement.lost.empty())
-    out << " " << range_text({judgement.lost.front().first, judgement.lost.back().last});
-  out << "\n";
-  print_faults(console, evidence, format);
-  if (!judgement.why.empty()) out << "\n";
-  for (const std::string& line : judgement.why) print_line(console, line);
-  for (const LostKey& key : lost_keys(evidence, judgement))
-    out << "entry " << key.index.value() << " appears to be: " << key.operation << " "
-        << truss::quoted(key.key) << "\n";
-  if (!judgement.cannot_exclude.empty()) paragraph("This check cannot rule out the following:");
-  for (const std::string& line : judgement.cannot_exclude) print_line(console, "  " + line);
-  if (!judgement.before_3_7.empty()) paragraph(judgement.before_3_7);
-  if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
-  if (member) paragraph(waltool::member_start_text(*member));
-  if (judgement.repair.kind != waltool::RepairKind::kNone)
-    paragraph(repair_text(evidence, judgement.repair));
 }
 
 /// A full volume does not change the verdict on the files, but it is the first thing to correct.
-void report_full_volumes(const Evidence& evidence, Judgement& judgement) {
-  std::vector<std::string> lines;
-  for (const waltool::FullVolume& volume : evidence.full_volumes) lines.push_back(volume.text());
-  judgement.why.insert(judgement.why.begin(), lines.begin(), lines.end());
-  if (judgement.refusal.empty() && !lines.empty()) judgement.refusal = lines.front();
+void add_reasons(Record& out, const Evidence& evidence, const Judgement& judgement,
+                 const std::vector<std::string>& notes) {
+  std::vector<std::string> why = tool::each(evidence.full_volumes, &waltool::FullVolume::text);
+  out.also("refusal", judgement.refusal.empty() && !why.empty() ? why.front() : judgement.refusal);
+  why.insert(why.end(), judgement.why.begin(), judgement.why.end());
+  why.insert(why.end(), notes.begin(), notes.end());
+  out.verbatim(why.empty() ? "" : "\n").lines("why", why, {.wrapped = true});
+  out.list("lostKeys", lost_keys(evidence, judgement));
+  if (!judgement.cannot_exclude.empty())
+    out.verbatim("\n").prose("This check cannot rule out the following:");
+  out.lines("cannotExclude", judgement.cannot_exclude, {.indent = "  ", .wrapped = true});
+  if (evidence.full_volumes.empty()) return;
+  out.also("fullVolumes", tool::each(evidence.full_volumes, [](const waltool::FullVolume& volume) {
+             Record row;
+             row.also("dir", volume.dir).also("freeBytes", volume.free_bytes);
+             return row.also("neededBytes", volume.needed_bytes)
+                 .also("lacksInodes", volume.lacks_inodes);
+           }));
+}
+
+Record start_record(const recovery::StartForecast& member) {
+  Record out;
+  out.also("outcome", waltool::outcome_name(member.outcome));
+  out.also("cases", tool::each(member.cases, recovery::name_of)).also("detail", member.detail);
+  return out.prose(waltool::member_start_text(member));
+}
+
+Record repair_record(const Evidence& evidence, const waltool::RepairPlan& plan) {
+  constexpr std::array kNames = {"none",    "trim",    "rebuild", "adopt",
+                                 "go-back", "refused", "members", "recover"};
+  const char* name = kNames.at(static_cast<std::size_t>(plan.kind));
+  const std::string base = std::to_string(plan.base.index.value());
+  std::string line = std::string("repair: ") + name;
+  Record out;
+  out.also("kind", name);
+  if (plan.kind == RepairKind::kTrim) {
+    out.also("offset", plan.trim_offset);
+    line += " the last segment at offset " + std::to_string(plan.trim_offset);
+  } else if (plan.kind == RepairKind::kRebuild) {
+    out.also("from", plan.base.index.value()).also("newSnapshot", plan.new_snapshot);
+    out.also("givenUp", tool::each(plan.given_up, bounds)).also("aside", plan.aside);
+    line += " the WAL (snapshot index " + base + ", last index " +
+            std::to_string(plan.last.value()) + ")";
+    if (!plan.given_up.empty())
+      line += ", and discard entries " + join_words(tool::each(plan.given_up, range_text), ", ");
+    if (evidence.has_snap_dir && (!evidence.db || evidence.db_lost()) &&
+        plan.base.index == raft::Index())
+      line += "; the next start then rebuilds the database from the WAL";
+  } else if (plan.kind == RepairKind::kGoBack) {
+    line += " to the previous database transaction";
+  } else if (plan.kind == RepairKind::kAdopt) {
+    line += " the database received with the snapshot at entry " + base;
+  }
+  out.also("lastIndex", plan.last.value());
+  return plan.kind == RepairKind::kNone ? out : out.verbatim("\n").prose(line);
 }
 
 /// Adds the forecast to an error of Session::locate(), if the directory has a database but no WAL.
@@ -251,10 +162,33 @@ Error with_forecast(Session& session, Error error) {
   const auto evidence = waltool::gather_without_wal(session.files, own);
   // A member bootstraps on the empty database that a failed first start has left.
   if (!evidence || (evidence->db && evidence->db->meta.consistent_index == 0)) return error;
-  if (const auto member =
-          waltool::forecast_member(session.files, session.environment.process, own, *evidence))
+  if (const auto member = waltool::forecast_member(session.files, own, *evidence))
     error.message += "\n" + waltool::member_start_text(*member);
   return error;
+}
+
+Result<int> fsck(Session& session, const std::string& dir, tool::Console& console) {
+  TRUSS_ASSIGN(const auto where, session.locate(dir).map_error([&](const Error& error) {
+    return with_forecast(session, error);
+  }));
+  session.report_lock_holder(where, console);
+  TRUSS_ASSIGN(const auto directory, session.read(dir, waltool::Depth::kStart, console));
+  const Evidence& evidence = directory.evidence();
+  const Judgement judgement = waltool::judge(evidence);
+  const waltool::Advice advice = session.advise(dir, evidence, judgement);
+  Record out;
+  out.prose(advice.action).also("action", advice.action);
+  add_verdict(out, evidence, judgement);
+  add_faults(out, evidence, console.columns > 0);
+  add_reasons(out, evidence, judgement, advice.notes);
+  out.also("before37", judgement.before_3_7).also("releases", release_table(evidence));
+  if (!judgement.before_3_7.empty()) out.verbatim("\n").prose(judgement.before_3_7);
+  if (!judgement.repair.members.empty()) out.section("", release_table(evidence), "\n");
+  if (const auto member = waltool::describe_start(where, evidence, judgement))
+    out.section("member", start_record(*member), "\n");
+  out.section("repair", repair_record(evidence, judgement.repair)).next(advice.next);
+  console.out << out.render(session.format());
+  return waltool::verdict_exit_code(judgement.verdict);
 }
 
 }  // namespace
@@ -269,7 +203,8 @@ void add_fsck(tool::Command& root, Session& session) {
       .describe(
           "Checks the WAL, the .snap files and the database together, as etcd does at startup. The "
           "command reads the whole WAL, even past corrupt records, compares the WAL with the "
-          "database, and prints one verdict. A WAL that was truncated exactly at a record boundary "
+          "database, and prints the first thing to do and one verdict. It contacts no other "
+          "member. A WAL that was truncated exactly at a record boundary "
           "is reported as CLEAN, unless another file shows that entries are missing. For a "
           "stopped member, the command also prints what Truss would do at startup with default "
           "flags. It reports a volume that is too full for etcd, which does not change the "
@@ -296,28 +231,7 @@ void add_fsck(tool::Command& root, Session& session) {
       .example("Get the verdict in a script:", "walctl fsck -o json DIR | jq -r .verdict")
       .run([&session, dir](tool::Console& console) {
         return session.run(
-            console,
-            [&]() -> Result<int> {
-              TRUSS_ASSIGN(const auto where,
-                           session.locate(*dir).map_error(
-                               [&](const Error& error) { return with_forecast(session, error); }));
-              session.report_lock_holder(where, console);
-              TRUSS_ASSIGN(const Evidence evidence, session.forecast(*dir, console));
-              Judgement judgement = waltool::judge(evidence);
-              const auto [notes, next] = session.advise(*dir, evidence, judgement);
-              report_full_volumes(evidence, judgement);
-              judgement.why.insert(judgement.why.end(), notes.begin(), notes.end());
-              const MemberStart shown = waltool::require_writable(
-                  where, evidence, waltool::in_light_of(evidence, judgement));
-              if (session.format() == tool::Format::kJson) {
-                write_json(console.out, evidence, judgement, shown, next);
-              } else {
-                write_text(console, evidence, judgement, shown, session.format());
-                print_next(console, next);
-              }
-              return waltool::verdict_exit_code(judgement.verdict);
-            },
-            Session::SuggestFsck::kNo);
+            console, [&] { return fsck(session, *dir, console); }, Session::SuggestFsck::kNo);
       });
 }
 

@@ -71,11 +71,8 @@ Result<raft::Index> first_of(Session& session, const LogOptions& options,
   const raft::Index index(options.from_index);
   if (!options.from_revision) return index;
   const auto revision = static_cast<std::int64_t>(*options.from_revision);
-  const char* parent = std::getenv("TMPDIR");
-  const std::string scratch = join_path(parent != nullptr && *parent != 0 ? parent : "/var/tmp",
-                                        "walctl-" + std::to_string(entropy64()));
   TRUSS_ASSIGN(const raft::Index made,
-               waltool::index_of_revision(session.files, where, revision, scratch));
+               waltool::index_of_revision(session.files, where, revision, scratch_path()));
   return std::max(index, made);
 }
 

@@ -10,18 +10,17 @@
 #include "truss/tool/report.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/unread_input.h"
+#include "truss/waltool/wal_tail.h"
 
 namespace truss::walctl {
 namespace {
 
-using tool::Format;
+using tool::known_if;
+using tool::Record;
 using waltool::Evidence;
 
 /// A terminal of this width has room for every column of the table of segments.
 constexpr std::size_t kWideColumns = 100;
-
-/// A WAL without faults may really have no hard state yet.
-bool knows_state(const Evidence& e) { return e.faults.empty() || !e.last_state.empty(); }
 
 raft::Term last_term(const Evidence& e) {
   const auto* last = e.entries.find(e.entries.last());
@@ -30,209 +29,153 @@ raft::Term last_term(const Evidence& e) {
   return mark != e.marks.end() ? mark->term : raft::Term();
 }
 
-std::vector<std::string> unknown_fields(const Evidence& e) {
-  std::vector<std::string> out;
-  if (!knows_state(e)) out = {"term", "vote", "commit"};
-  if (e.entries.runs().empty()) out.insert(out.end(), {"firstIndex", "lastIndex"});
-  if (last_term(e) == raft::Term()) out.emplace_back("lastTerm");
-  return out;
+tool::Cell text_if_any(const std::string& text) {
+  return known_if(!text.empty(), tool::printable(text));
 }
 
-tool::Cell text_if_any(const std::string& text, Format format) {
-  return cell_if(!text.empty(), tool::printable(text), format);
+void add_hard_state(Record& out, const Evidence& e) {
+  const bool known = e.faults.empty() || !e.last_state.empty();  // A new WAL has no hard state.
+  out.add("term", "term", known_if(known, e.last_state.term.value()));
+  out.add("vote", "vote", known_if(known, cluster::id_text(e.last_state.vote.value())));
+  out.add("commit", "commit", known_if(known, e.last_state.commit.value()));
 }
 
-tool::Record summary(const Evidence& e, Format format) {
-  tool::Record out;
-  const std::vector<std::string> unknown = unknown_fields(e);
-  const auto add = [&](const char* title, const char* key, tool::Cell cell) {
-    out.add(title, key, cell_if(std::ranges::count(unknown, key) == 0, std::move(cell), format));
+Record summary(const Evidence& e) {
+  Record out;
+  // JSON omits a name and IDs that are unknown.
+  const auto add_known = [&](const char* title, const char* key, const std::string& text) {
+    out.add(title, text.empty() ? "" : key, text_if_any(text));
   };
-  const cluster::Member self = waltool::known_members(e).self;
-  if (!self.name.empty() || format != Format::kJson)
-    add("name", "name", text_if_any(self.name, format));
-  if (e.identity) {
-    add("member", "memberId", cluster::id_text(e.identity->node_id.value()));
-    add("cluster", "clusterId", cluster::id_text(e.identity->cluster_id));
-  } else if (format != Format::kJson) {
-    add("member", "memberId", text_if_any("", format));
-    add("cluster", "clusterId", text_if_any("", format));
-  }
-  add("term", "term", e.last_state.term.value());
-  add("vote", "vote", cluster::id_text(e.last_state.vote.value()));
-  add("commit", "commit", e.last_state.commit.value());
-  add("first entry", "firstIndex", e.entries.first().value());
-  add("last entry", "lastIndex", e.entries.last().value());
-  add("last entry's term", "lastTerm", last_term(e).value());
-  out.add("entry records", "entryRecords", e.entry_records);
-  out.add("entry bytes", "entryBytes", e.entry_bytes);
-  out.add("segment bytes", "segmentBytes", e.bytes());
-  out.add("faults", "faults", std::uint64_t{e.faults.size()});
-  return out;
+  add_known("name", "name", waltool::known_members(e).self.name);
+  add_known("member", "memberId", e.identity ? cluster::id_text(e.identity->node_id.value()) : "");
+  add_known("cluster", "clusterId", e.identity ? cluster::id_text(e.identity->cluster_id) : "");
+  add_hard_state(out, e);
+  const bool has_entries = !e.entries.runs().empty();
+  std::uint64_t bytes = 0;
+  for (const waltool::SegmentFacts& segment : e.segments) bytes += segment.file_bytes;
+  out.add("first entry", "firstIndex", known_if(has_entries, e.entries.first().value()))
+      .add("last entry", "lastIndex", known_if(has_entries, e.entries.last().value()))
+      .add("last entry's term", "lastTerm",
+           known_if(last_term(e) != raft::Term(), last_term(e).value()))
+      .add("entry records", "entryRecords", e.entry_records)
+      .add("entry bytes", "entryBytes", e.entry_bytes)
+      .add("segment bytes", "segmentBytes", bytes)
+      .add("faults", "faults", e.faults.size());
+  add_unknown(out);
+  return out.also("confChangeIndexes", tool::each(e.conf_changes, [](const auto& change) {
+                    return change.index.value();
+                  }));
 }
 
-tool::Table members(const Evidence& e, Format format) {
-  tool::Table table({{"MEMBER", "id"},
-                     {"NAME", "name"},
-                     {"LEARNER", "isLearner"},
-                     {"PEER URLS", "peerURLs"},
-                     {"CLIENT URLS", "clientURLs"}});
+std::vector<Record> members(const Evidence& e) {
   waltool::KnownMembers known = waltool::known_members(e, waltool::judge(e).former_members);
   if (known.self.id != raft::kNoNode && !known.removed)
     known.peers.insert(known.peers.begin(), known.self);
-  for (const cluster::Member& member : known.peers) {
-    table.add({cluster::id_text(member.id.value()), text_if_any(member.name, format),
-               member.is_learner, text_if_any(join_words(member.peer_urls, ","), format),
-               text_if_any(join_words(member.client_urls, ","), format)});
-  }
-  return table;
+  return tool::each(known.peers, [](const cluster::Member& member) {
+    return Record()
+        .add("MEMBER", "id", cluster::id_text(member.id.value()))
+        .add("NAME", "name", text_if_any(member.name))
+        .add("LEARNER", "isLearner", member.is_learner)
+        .add("PEER URLS", "peerURLs", text_if_any(join_words(member.peer_urls, ",")))
+        .add("CLIENT URLS", "clientURLs", text_if_any(join_words(member.client_urls, ",")));
+  });
 }
 
 /// The brief table fits a terminal without breaking the names of the segments.
-tool::Table segments(const Evidence& e, Format format, bool brief = false) {
-  std::vector<tool::Column> columns = {{"SEGMENT", "name"},       {"BYTES", "fileBytes"},
-                                       {"USED", "usedBytes"},     {"RECORDS", "records"},
-                                       {"FIRST", "firstIndex"},   {"LAST", "lastIndex"},
-                                       {"CRC AT END", "crcAtEnd"}};
-  const auto shown = [brief](auto all) {
-    return brief ? decltype(all){all[0], all[2], all[4], all[5]} : all;
-  };
-  tool::Table table(shown(std::move(columns)));
-  for (const waltool::SegmentFacts& s : e.segments) {
-    const bool read = s.records > 0;
-    table.add(shown(std::vector<tool::Cell>{s.name.file_name(), s.file_bytes, s.used_bytes,
-                                            s.records, cell_if(read, s.first_entry.value(), format),
-                                            cell_if(read, s.last_entry.value(), format),
-                                            cell_if(read, hex_text(s.end_crc, 8), format)}));
-  }
-  return table;
+std::vector<Record> segments(const Evidence& e, bool brief) {
+  const auto wide = [brief](const char* title) { return brief ? "" : title; };
+  return tool::each(e.segments, [&](const waltool::SegmentFacts& s) {
+    return Record()
+        .add("SEGMENT", "name", s.name.file_name())
+        .add(wide("BYTES"), "fileBytes", s.file_bytes)
+        .add("USED", "usedBytes", s.used_bytes)
+        .add(wide("RECORDS"), "records", s.records)
+        .add("FIRST", "firstIndex", known_if(s.records > 0, s.first_entry.value()))
+        .add("LAST", "lastIndex", known_if(s.records > 0, s.last_entry.value()))
+        .add(wide("CRC AT END"), "crcAtEnd", known_if(s.records > 0, hex_text(s.end_crc, 8)));
+  });
 }
 
-tool::Table snapshots(const Evidence& e) {
-  tool::Table table({{"SNAPSHOT", "index"}, {"TERM", "term"}});
-  for (const auto& mark : e.marks) table.add({mark.index.value(), mark.term.value()});
-  return table;
+Record snapshot_record(const raft::SnapshotMark& mark) {
+  return Record()
+      .add("SNAPSHOT", "index", mark.index.value())
+      .add("TERM", "term", mark.term.value());
 }
 
-tool::Table snap_files(const Evidence& e, Format format) {
-  tool::Table table({{"FILE", "name"},
-                     {"INDEX", "index"},
-                     {"TERM", "term"},
-                     {"MEMBERS", "members"},
-                     {"STATE", "state"}});
-  for (const auto& snap : e.snaps) {
-    table.add({snap.name, snap.mark.index.value(), snap.mark.term.value(),
-               cell_if(snap.readable && !snap.bare, std::uint64_t{snap.members.size()}, format),
-               snap.readable ? "readable" : snap.error});
-  }
-  return table;
+Record snap_file(const waltool::SnapFacts& snap) {
+  return Record()
+      .add("FILE", "name", snap.name)
+      .add("INDEX", "index", snap.mark.index.value())
+      .add("TERM", "term", snap.mark.term.value())
+      .add("MEMBERS", "members", known_if(snap.readable && !snap.bare, snap.members.size()))
+      .add("STATE", "state", snap.readable ? "readable" : snap.error);
 }
 
-tool::Record database(const Evidence& e, Format format) {
-  tool::Record out;
-  if (!e.db) return out.add("error", "error", e.database.error);
-  out.add("consistent index", "consistentIndex", e.db->meta.consistent_index);
-  out.add("revision", "revision", waltool::current_revision(*e.db));
-  out.add("compacted revision", "compactRevision", e.db->meta.compacted().value_or(0));
-  out.add("members", "members", std::uint64_t{e.db->membership.members.size()});
-  out.add(
-      "cluster version", "clusterVersion",
-      cell_if(!e.db->membership.cluster_version.empty(), e.db->membership.cluster_version, format));
+Record database(const Evidence& e) {
+  Record out;
+  if (!e.db) return out.also("error", e.database.error).prose("error: " + e.database.error);
+  const schema::Membership& membership = e.db->membership;
+  out.add("consistent index", "consistentIndex", e.db->meta.consistent_index)
+      .add("revision", "revision", waltool::current_revision(*e.db))
+      .add("compacted revision", "compactRevision", e.db->meta.compacted().value_or(0))
+      .add("members", "members", membership.members.size())
+      .add("cluster version", "clusterVersion",
+           known_if(!membership.cluster_version.empty(), membership.cluster_version));
   if (e.db->meta.storage_version)
     out.add("storage version", "storageVersion", *e.db->meta.storage_version);
-  return out;
-}
-
-void print_json(std::ostream& out, const Evidence& e) {
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object();
-  summary(e, Format::kJson).write_fields(json);
-  write_unknown(json, unknown_fields(e));
-  json.key("confChangeIndexes").begin_array();
-  for (const auto& change : e.conf_changes) json.value(change.index.value());
-  json.end_array().key("segments");
-  segments(e, Format::kJson).write_json(json);
-  json.key("snapshotRecords");
-  snapshots(e).write_json(json);
-  json.key("snapFiles");
-  snap_files(e, Format::kJson).write_json(json);
-  members(e, Format::kJson).write_json(json.key("knownMembers"));
-  release_table(e).write_json(json.key("releases"));
-  if (e.has_db()) {
-    json.key("db").begin_object();
-    database(e, Format::kJson).write_fields(json);
-    if (e.db) write_ids(json, waltool::member_ids(e.db->membership.members));
-    json.end_object();
-  }
-  json.end_object();
-  out << text << "\n";
-}
-
-void print_text(tool::Console& console, const Evidence& e, Format format) {
-  std::ostream& out = console.out;
-  out << summary(e, format).render(format);
-  if (const tool::Table table = members(e, format); table.rows() > 0)
-    out << "\n" << table.render(format);
-  const bool narrow = console.columns > 0 && console.columns < kWideColumns;
-  out << "\n" << segments(e, format, narrow).render(format);
-  if (!e.marks.empty()) out << "\n" << snapshots(e).render(format);
-  if (!e.snaps.empty()) out << "\n" << snap_files(e, format).render(format);
-  if (e.has_db()) out << "\ndb\n";
-  if (e.has_db() && !e.db && format == Format::kText) {
-    print_line(console, "error: " + e.database.error);
-  } else if (e.has_db()) {
-    out << database(e, format).render(format);
-  }
-  if (e.has_snap_dir) out << "\n" << release_table(e).render(format);
-  for (const waltool::FullVolume& volume : e.full_volumes) print_line(console, volume.text());
-  if (e.db)
-    print_line(console, "This assumes that the keys are intact, which only walctl fsck checks.");
-  if (e.is_wal_only()) out << "\nOnly the WAL was read, because no data directory was given.\n";
+  const std::uint64_t unapplied = waltool::plan_tail(e).entries();
+  out.also("memberIds", id_texts(waltool::member_ids(membership.members)));
+  out.add("unapplied entries", "unappliedEntries", unapplied);
+  if (unapplied == 0) return out;
+  return out.prose(
+      "A member applies those WAL entries when it starts. walctl survey and snapctl status show "
+      "the revision that it then serves.");
 }
 
 Result<int> info(Session& session, const std::string& dir, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(dir));
   TRUSS_TRY(waltool::check_reachable(session.files, where));
-  TRUSS_ASSIGN(const Evidence evidence, session.look(dir, console));
-  if (session.format() == tool::Format::kJson) {
-    print_json(console.out, evidence);
-  } else {
-    print_text(console, evidence, session.format());
-    if (!waltool::member_drift(evidence).empty() || !evidence.full_volumes.empty())
-      print_next(console, session.fsck_command(dir));
-  }
+  session.report_lock_holder(where, console);
+  TRUSS_ASSIGN(const auto directory, session.read(dir, waltool::Depth::kFiles, console));
+  const Evidence& e = directory.evidence();
+  Record out = summary(e);
+  out.table("knownMembers", members(e), "\n")
+      .table("segments", segments(e, console.columns > 0 && console.columns < kWideColumns), "\n")
+      .table("snapshotRecords", tool::each(e.marks, snapshot_record), "\n")
+      .table("snapFiles", tool::each(e.snaps, snap_file), "\n");
+  if (e.has_db()) out.section("db", database(e), "\ndb\n");
+  out.also("releases", release_table(e));
+  if (e.has_snap_dir) out.section("", release_table(e), "\n");
+  for (const waltool::FullVolume& volume : e.full_volumes) out.prose(volume.text());
+  if (e.db) out.prose("This assumes that the keys are intact, which only walctl fsck checks.");
+  if (e.is_wal_only())
+    out.verbatim("\nOnly the WAL was read, because no data directory was given.\n");
+  if (!session.json() && (!waltool::member_drift(e).empty() || !e.full_volumes.empty()))
+    out.next(session.fsck_command(dir));
+  console.out << out.render(session.format());
   return tool::kFine;
 }
 
-/// As etcd's readers see the log: good up to its end, a torn tail allowed.
 Result<int> verify(Session& session, const std::string& dir, tool::Console& console) {
-  TRUSS_ASSIGN(const Evidence e, session.look(dir, console));
+  TRUSS_ASSIGN(const auto where, session.locate(dir));
+  session.report_lock_holder(where, console);
+  TRUSS_ASSIGN(const auto directory, session.read(dir, waltool::Depth::kFiles, console));
+  const Evidence& e = directory.evidence();
   std::uint64_t records = 0;
   for (const auto& segment : e.segments) records += segment.records;
-  tool::Record out;
+  Record out;
   out.add("sound", "sound", e.faults.empty()).add("records", "records", records);
-  const auto state = [&](tool::Cell cell) {
-    return cell_if(knows_state(e), std::move(cell), session.format());
-  };
-  out.add("term", "term", state(e.last_state.term.value()))
-      .add("vote", "vote", state(cluster::id_text(e.last_state.vote.value())))
-      .add("commit", "commit", state(e.last_state.commit.value()));
-  out.add("faults", "faults", std::uint64_t{e.faults.size()});
+  add_hard_state(out, e);
+  out.add("faults", "faults", e.faults.size());
   if (!e.faults.empty()) {
     const waltool::Fault& fault = e.faults.front();
     out.add("first fault", "firstFault", waltool::fault_name(fault.kind));
     out.add("segment", "segment", e.segments[fault.segment].name.file_name());
     out.add("offset", "offset", fault.begin).add("detail", "detail", fault.detail);
+    out.next(session.fsck_command(dir));
   }
-  if (e.faults.empty()) {
-    console.out << out.render(session.format());
-    return tool::kFine;
-  }
-  const std::string next = session.fsck_command(dir);
-  console.out << out.also("next", next).render(session.format());
-  if (!session.json()) print_next(console, next);
-  return tool::kFoundWrong;
+  console.out << out.render(session.format());
+  return e.faults.empty() ? tool::kFine : tool::kFoundWrong;
 }
 
 }  // namespace

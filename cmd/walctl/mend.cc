@@ -1,8 +1,5 @@
-#include <algorithm>
-#include <iterator>
 #include <memory>
 #include <ostream>
-#include <utility>
 
 #include "session.h"
 #include "truss/tool/exit_code.h"
@@ -13,7 +10,6 @@
 #include "truss/waltool/losses.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/torn_write.h"
 
 namespace truss::walctl {
 namespace {
@@ -26,220 +22,165 @@ struct RepairOptions {
   bool discard_lost = false;
 };
 
-void print(Session& session, tool::Console& console, waltool::Verdict verdict, bool done,
-           const std::vector<std::string>& steps, const std::string& next) {
-  if (session.format() != tool::Format::kJson) {
-    console.out << waltool::verdict_name(verdict) << "\n";
-    print_steps(console, session.format(), steps);
-    print_next(console, next);
-    return;
-  }
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object().field("verdict", waltool::verdict_name(verdict)).field("done", done);
-  json.key("steps").begin_array();
-  for (const std::string& step : steps) json.value(step);
-  json.end_array().field("next", next).end_object();
-  console.out << text << "\n";
-}
-
-/// Runs the steps of one `walctl repair`.
+/// Runs one `walctl repair`, which carries out the repair that `walctl fsck` presents.
 struct Repairer {
   using Steps = std::vector<std::string>;
+  using Evidence = waltool::Evidence;
+  using Judgement = waltool::Judgement;
+  using RepairKind = waltool::RepairKind;
 
-  /// Replaces a refusal with a repair that gives up the lost entries. Returns a line that counts
-  /// those entries, or an empty string if there is no such repair.
-  Result<std::string> plan_discard(const waltool::Evidence& evidence,
-                                   waltool::Judgement& judgement) {
-    // The member's own repair would leave the records after the cut in the WAL.
-    if (waltool::is_cut_without_database(evidence) && evidence.faults.front().resumed) {
-      TRUSS_ASSIGN(std::string loss, plan_torn_discard(evidence, judgement));
-      if (!loss.empty()) return loss;
-    }
-    if (!waltool::may_discard_lost(evidence, judgement))
-      return plan_torn_discard(evidence, judgement);
-    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-    const auto forced = waltool::forecast_member(session.files, session.environment.process, where,
-                                                 evidence, {true, !options.v2_phase.empty()});
-    if (!forced) return std::string();
-    if (forced->outcome == waltool::Outcome::kRefuses)
-      return fail(Code::kFailedPrecondition, forced->detail);
-    // The refusal names no entry if a salvage keeps more, and the forced start names none if it
-    // only cuts off a torn end.
-    const raft::Index kept = std::max(evidence.member->last_index, forced->last_index);
-    judgement.repair.kind = waltool::RepairKind::kRecover;
-    return waltool::describe_discarded(session.files, where, evidence, judgement, kept);
+  void append(const Steps& more) { steps.insert(steps.end(), more.begin(), more.end()); }
+
+  Result<waltool::Directory> read() {
+    return session.read(options.dir, waltool::Depth::kStart, console);
   }
 
-  /// Works like plan_discard(), for a repair that ends the WAL where a member would.
-  Result<std::string> plan_torn_discard(const waltool::Evidence& evidence,
-                                        waltool::Judgement& judgement) {
-    const auto torn = waltool::discard_torn_write(evidence, judgement);
-    if (!torn) return std::string();
-    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-    const waltool::Judgement refused = std::exchange(judgement, *torn);
-    return waltool::describe_discarded(session.files, where, evidence, refused, torn->repair.last);
-  }
-
-  /// Returns a line that offers --discard-lost instead of a refusal, if that flag would help.
-  Steps offer_discard(const waltool::Evidence& evidence, waltool::Judgement refused) {
-    const std::string loss = plan_discard(evidence, refused).value_or("");
-    return loss.empty() ? Steps() : Steps{"a repair is possible with a loss: " + loss};
+  Result<std::string> discard(const datadir::DataDir& where, const Evidence& evidence,
+                              Judgement& judgement) {
+    return waltool::plan_discard(session.files, where, evidence, !options.v2_phase.empty(),
+                                 judgement);
   }
 
   /// Makes the checks that precede any change, so that a dry run makes them too.
-  Result<> check(const datadir::DataDir& where, const waltool::Evidence& evidence,
-                 const waltool::Judgement& judgement) {
+  Result<> check(const datadir::DataDir& where, const Evidence& evidence,
+                 const Judgement& judgement) {
     const waltool::RepairPlan& plan = judgement.repair;
-    if (plan.kind == waltool::RepairKind::kNone) return {};
+    if (plan.kind == RepairKind::kNone) return {};
     TRUSS_TRY(session.check_stopped(where));
     if (options.dry_run) TRUSS_TRY(waltool::check_writable({where.wal}, evidence));
     // The member's own repair refuses to delete v2 keys, and a trim keeps them.
-    const bool rebuilds = plan.kind == waltool::RepairKind::kRebuild || plan.then_repairs_wal;
+    const bool rebuilds = plan.kind == RepairKind::kRebuild || plan.then_repairs_wal;
     if (rebuilds && options.v2_phase.empty())
       TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.base.index));
     return waltool::check_repair(where, evidence, judgement);
   }
 
-  /// Checks the files again, runs any repair that they still need, and appends it to `steps`.
-  Result<Steps> finish(Steps steps, bool discards) {
+  Result<> apply(const datadir::DataDir& where, const Evidence& evidence,
+                 const Judgement& judgement) {
     const auto& env = session.environment;
-    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-    TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(options.dir, console));
-    auto rest = waltool::judge(repaired);
-    if (discards) {
-      TRUSS_ASSIGN(const std::string loss, plan_torn_discard(repaired, rest));
-      if (!loss.empty()) warn(console, {loss});
-    }
-    if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
-    TRUSS_TRY(check(where, repaired, rest));
-    TRUSS_ASSIGN(const auto more,
-                 waltool::repair(session.files, env.names, env.process, where, repaired, rest));
-    steps.insert(steps.end(), more.begin(), more.end());
-    return steps;
+    const auto done = waltool::repair(session.files, env.names, env.process, where, evidence,
+                                      judgement, {discards, !options.v2_phase.empty()});
+    if (!done) return Unexpected(session.with_holder(done.error(), where));
+    append(*done);
+    return {};
   }
 
-  /// The member's repair can leave a directory that only Truss opens, so the usual repair follows.
-  Result<Steps> recover(const waltool::Evidence& evidence, const waltool::Judgement& judgement,
-                        bool discards) {
-    const auto& env = session.environment;
-    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-    auto steps = waltool::repair_steps(where, evidence, judgement);
+  /// A rollback, or the member's repair, can leave a directory that only Truss opens. The files are
+  /// then judged and repaired once more.
+  Result<> carry_out(const datadir::DataDir& where, const Evidence& evidence,
+                     const Judgement& judgement) {
     const tool::InterruptGuard guard;
-    TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
-    for (const std::string& path : kept) steps.push_back("kept: " + path);
-    TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
-                                        {discards, !options.v2_phase.empty()}));
-    return finish(std::move(steps), discards);
+    TRUSS_TRY(apply(where, evidence, judgement));
+    if (judgement.repair.kind != RepairKind::kRecover && !judgement.repair.then_repairs_wal)
+      return {};
+    TRUSS_ASSIGN(auto now, read());
+    TRUSS_ASSIGN(const Evidence repaired, now.evidence_for_edit());
+    Judgement rest = waltool::judge(repaired);
+    TRUSS_ASSIGN(const std::string loss,
+                 discards ? discard(now.paths(), repaired, rest) : std::string());
+    if (!loss.empty()) warn(console, {loss});
+    TRUSS_TRY(check(now.paths(), repaired, rest));
+    return rest.repair.kind == RepairKind::kNone ? Result<>() : apply(now.paths(), repaired, rest);
   }
 
-  Result<Steps> carry_out(const waltool::Evidence& evidence, const waltool::Judgement& judgement,
-                          bool discards) {
-    TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-    const auto& env = session.environment;
-    auto steps =
-        judgement.repair.kind == waltool::RepairKind::kRecover
-            ? recover(evidence, judgement, discards)
-            : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
-    if (steps && judgement.repair.then_repairs_wal) steps = finish(*steps, discards);
-    if (!steps) return Unexpected(session.with_holder(steps.error(), where));
-    return steps;
+  void print(waltool::Verdict verdict, bool done, const waltool::Advice& advice) {
+    append(advice.notes);
+    tool::Record out;
+    out.also("verdict", waltool::verdict_name(verdict)).line(waltool::verdict_name(verdict));
+    out.also("done", done).lines("steps", steps, step_style()).next(advice.next);
+    console.out << out.render(session.format());
   }
 
   /// Prints the result of a repair. After a loss, it advises how to avoid the reuse of revisions.
-  int report(waltool::Verdict verdict, Steps steps, bool discards) {
-    const auto [notes, next] =
-        discards ? session.advise(options.dir, waltool::Finding::kDiscarded) : waltool::Advice();
-    steps.insert(steps.end(), notes.begin(), notes.end());
-    print(session, console, verdict, true, steps, next);
+  int report(waltool::Verdict verdict) {
+    print(verdict, true,
+          discards ? session.advise(options.dir, waltool::Finding::kDiscarded) : waltool::Advice());
     return tool::kFine;
   }
 
   /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
-  Result<int> from_backup(const datadir::DataDir& where, const waltool::Evidence& damaged) {
-    const auto& env = session.environment;
+  Result<int> from_backup(const datadir::DataDir& where, const Evidence& damaged) {
     TRUSS_TRY(session.check_stopped(where));
     TRUSS_ASSIGN(const auto plan,
-                 waltool::plan_backup_repair(session.files, env.process, where, damaged,
-                                             waltool::judge(damaged), options.backup));
+                 waltool::plan_backup_repair(session.files, where, damaged, waltool::judge(damaged),
+                                             options.backup));
     TRUSS_ASSIGN(const Steps losses, waltool::check_backup_losses(plan, options.discard_lost));
     TRUSS_TRY(check(where, plan.evidence, plan.judgement));
     if (options.dry_run) TRUSS_TRY(waltool::check_writable({where.wal, where.snap}, damaged));
     warn(console, losses);
     warn(console, plan.warnings);
     if (!damaged.faults.empty()) warn(console, plan.judgement.cannot_exclude);
-    Steps steps = {waltool::backup_step(plan)};
-    Steps rest;
+    steps = {waltool::backup_step(plan)};
     if (options.dry_run) {
-      if (plan.judgement.repair.kind != waltool::RepairKind::kNone)
-        rest = waltool::repair_steps(plan.dir, plan.evidence, plan.judgement);
-      steps.insert(steps.end(), rest.begin(), rest.end());
-      print(session, console, plan.judgement.verdict, false, steps, "");
+      if (plan.judgement.repair.kind != RepairKind::kNone)
+        append(waltool::repair_steps(plan.dir, plan.evidence, plan.judgement));
+      print(plan.judgement.verdict, false, {});
       return tool::kFine;
     }
-    const auto kept = waltool::install_backup(session.files, env.names, plan);
+    const auto kept = waltool::install_backup(session.files, session.environment.names, plan);
     if (!kept) return Unexpected(session.with_holder(kept.error(), where));
     if (!kept->empty()) steps.push_back("kept: " + *kept);
-    TRUSS_ASSIGN(auto evidence, session.forecast(options.dir, console));
+    TRUSS_ASSIGN(const auto now, read());
+    Evidence evidence = now.evidence();
     if (plan.discards_end) evidence.member.reset();
-    const auto judgement = waltool::judge(evidence);
-    if (judgement.repair.kind != waltool::RepairKind::kNone) {
-      TRUSS_ASSIGN(rest, carry_out(evidence, judgement, false));
+    const Judgement judgement = waltool::judge(evidence);
+    if (judgement.repair.kind != RepairKind::kNone)
+      TRUSS_TRY(carry_out(now.paths(), evidence, judgement));
+    discards = !losses.empty();
+    return report(plan.judgement.verdict);
+  }
+
+  /// Prints the steps of a dry run, or why there is no repair.
+  int preview(const datadir::DataDir& where, const Evidence& evidence, Judgement judgement) {
+    const bool refused = judgement.repair.kind == RepairKind::kRefused;
+    steps = waltool::repair_steps(where, evidence, judgement);
+    waltool::Advice advice = session.advise(options.dir, evidence, judgement);
+    if (const std::string loss = discard(where, evidence, judgement).value_or(""); !loss.empty())
+      steps.push_back("a repair is possible with a loss: " + loss);
+    if (discards) advice.next += " --discard-lost";
+    if (!refused && !advice.next.empty() && !options.v2_phase.empty())
+      advice.next += " --v2-deprecation=" + options.v2_phase;
+    print(judgement.verdict, false, advice);
+    return refused ? tool::kRefused : tool::kFine;
+  }
+
+  Result<int> run() {
+    // The advice for a missing WAL would replace a directory that holds lost writes.
+    if (!session.locate(options.dir)) {
+      const auto rest =
+          waltool::gather_without_wal(session.files, datadir::find(session.files, options.dir));
+      if (rest) TRUSS_TRY(waltool::check_no_lost_commit(*rest));
     }
-    steps.insert(steps.end(), rest.begin(), rest.end());
-    return report(plan.judgement.verdict, std::move(steps), !losses.empty());
+    TRUSS_ASSIGN(const auto directory, read());
+    const datadir::DataDir& where = directory.paths();
+    const Evidence& evidence = directory.evidence();
+    TRUSS_TRY(waltool::check_no_lost_commit(evidence));
+    if (!options.backup.empty()) return from_backup(where, evidence);
+    Judgement judgement = waltool::judge(evidence);
+    TRUSS_ASSIGN(const std::string loss,
+                 options.discard_lost ? discard(where, evidence, judgement) : std::string());
+    discards = !loss.empty();
+    const bool refused = judgement.repair.kind == RepairKind::kRefused;
+    if (!refused) TRUSS_TRY(check(where, evidence, judgement));
+    if (discards) warn(console, {loss});
+    // The repaired or restored files no longer show what was in doubt.
+    if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
+    if (judgement.verdict != waltool::Verdict::kClean && !evidence.examination.unchecked.empty())
+      warn(console, {evidence.examination.unchecked});
+    warn(console, tool::each(evidence.full_volumes, &waltool::FullVolume::text));
+    if (options.dry_run || refused) return preview(where, evidence, judgement);
+    TRUSS_TRY(carry_out(where, evidence, judgement));
+    if (evidence.is_wal_only())
+      warn(console, session.advise(options.dir, evidence, judgement).notes);
+    return report(judgement.verdict);
   }
 
   Session& session;
   const RepairOptions& options;
   tool::Console& console;
+  Steps steps{};
+  bool discards = false;  ///< the repair gives up entries or records
 };
-
-/// The advice for a missing WAL would replace a directory that holds lost writes.
-Result<datadir::DataDir> locate_for_repair(Session& session, const std::string& dir) {
-  auto where = session.locate(dir);
-  if (where) return where;
-  const auto rest = waltool::gather_without_wal(session.files, datadir::find(session.files, dir));
-  if (rest) TRUSS_TRY(waltool::check_no_lost_commit(*rest));
-  return where;
-}
-
-Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
-  TRUSS_ASSIGN(const auto where, locate_for_repair(session, options.dir));
-  TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
-  TRUSS_TRY(waltool::check_no_lost_commit(evidence));
-  Repairer repairer{session, options, console};
-  if (!options.backup.empty()) return repairer.from_backup(where, evidence);
-  auto judgement = waltool::judge(evidence);
-  std::string loss;
-  if (options.discard_lost) {
-    TRUSS_ASSIGN(loss, repairer.plan_discard(evidence, judgement));
-  }
-  const bool discards = !loss.empty();
-  const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
-  if (!refused) TRUSS_TRY(repairer.check(where, evidence, judgement));
-  if (discards) warn(console, {loss});
-  // The repaired or restored files no longer show what was in doubt.
-  if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
-  if (judgement.verdict != waltool::Verdict::kClean && !evidence.examination.unchecked.empty())
-    warn(console, {evidence.examination.unchecked});
-  for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
-  if (options.dry_run || refused) {
-    auto steps = waltool::repair_steps(where, evidence, judgement);
-    if (refused)
-      std::ranges::copy(repairer.offer_discard(evidence, judgement), std::back_inserter(steps));
-    auto [notes, next] = session.advise(options.dir, evidence, judgement);
-    steps.insert(steps.end(), notes.begin(), notes.end());
-    if (discards) next += " --discard-lost";
-    if (!refused && !next.empty() && !options.v2_phase.empty())
-      next += " --v2-deprecation=" + options.v2_phase;
-    print(session, console, judgement.verdict, false, steps, next);
-    return refused ? tool::kRefused : tool::kFine;
-  }
-  TRUSS_ASSIGN(auto steps, repairer.carry_out(evidence, judgement, discards));
-  if (evidence.is_wal_only()) warn(console, session.advise(options.dir, evidence, judgement).notes);
-  return repairer.report(judgement.verdict, std::move(steps), discards);
-}
 
 }  // namespace
 
@@ -274,7 +215,7 @@ void add_repair(tool::Command& root, Session& session) {
       .example("Recover a lost database from a backup and the WAL:",
                "walctl repair --backup backup.db /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
-        return session.run(console, [&] { return repair(session, *options, console); });
+        return session.run(console, [&] { return Repairer{session, *options, console}.run(); });
       });
 }
 

@@ -47,7 +47,8 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
     return fail(Code::kInvalidArgument, "--target-version is required: use 3.5, 3.6, 3.7 or 3.8");
   const auto minor = static_cast<unsigned>(options.target.back() - '0');
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  TRUSS_ASSIGN(const auto evidence, session.examine_for_edit(options.dir, console));
+  TRUSS_ASSIGN(auto directory, session.read(options.dir, waltool::Depth::kStart, console));
+  TRUSS_ASSIGN(const auto evidence, directory.evidence_for_edit());
   TRUSS_TRY(waltool::check_no_lost_commit(evidence));
   TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, where, evidence, minor));
   warn(console, waltool::unreadable_parts(where, evidence));

@@ -15,7 +15,6 @@
 #include "truss/waltool/losses.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/revision_options.h"
-#include "truss/waltool/torn_write.h"
 
 namespace truss::walctl {
 namespace {
@@ -74,28 +73,17 @@ void print(Session& session, tool::Console& console, const NewCluster& cluster,
            const waltool::RememberPlan& plan, bool done, const std::vector<std::string>& steps) {
   if (plan.bump_revision > 0)
     console.err << "walctl: " << cluster::revision_bump_notice(plan.bump_revision) << "\n";
-  if (!session.json()) {
-    print_steps(console, session.format(), steps);
-    return;
-  }
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object().field("done", done);
-  json.field("clusterId", cluster::id_text(cluster.id))
-      .field("memberId", cluster::id_text(cluster.self.value()));
-  json.key("members").begin_array();
-  for (const cluster::Member& member : cluster.members) {
-    json.begin_object().field("id", cluster::id_text(member.id.value())).field("name", member.name);
-    json.key("peerURLs").begin_array();
-    for (const std::string& url : member.peer_urls) json.value(url);
-    json.end_array().end_object();
-  }
-  json.end_array().field("fromIndex", plan.base.index.value());
-  json.field("lastIndex", plan.last.value()).field("term", plan.state.term.value());
-  json.field("bumpRevision", plan.bump_revision).key("steps").begin_array();
-  for (const std::string& step : steps) json.value(step);
-  json.end_array().end_object();
-  console.out << text << "\n";
+  tool::Record out;
+  out.also("done", done).also("clusterId", cluster::id_text(cluster.id));
+  out.also("memberId", cluster::id_text(cluster.self.value()));
+  out.also("members", tool::each(cluster.members, [](const cluster::Member& member) {
+             tool::Record row;
+             row.also("id", cluster::id_text(member.id.value())).also("name", member.name);
+             return row.also("peerURLs", member.peer_urls);
+           }));
+  out.also("fromIndex", plan.base.index.value()).also("lastIndex", plan.last.value());
+  out.also("term", plan.state.term.value()).also("bumpRevision", plan.bump_revision);
+  console.out << out.lines("steps", steps, step_style()).render(session.format());
 }
 
 Result<int> undo(Session& session, const RememberOptions& options, tool::Console& console) {
@@ -107,16 +95,10 @@ Result<int> undo(Session& session, const RememberOptions& options, tool::Console
   const auto& env = session.environment;
   auto steps = waltool::undo_remember(session.files, env.names, env.process, where, options.undo);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
-  if (!session.json()) {
-    print_steps(console, session.format(), *steps);
-    return tool::kFine;
-  }
-  std::string text;
-  tool::JsonWriter json(text);
-  json.begin_object().field("done", true).key("steps").begin_array();
-  for (const std::string& step : *steps) json.value(step);
-  json.end_array().end_object();
-  console.out << text << "\n";
+  console.out << tool::Record()
+                     .also("done", true)
+                     .lines("steps", *steps, step_style())
+                     .render(session.format());
   return tool::kFine;
 }
 
@@ -131,16 +113,13 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
   TRUSS_ASSIGN(const std::uint64_t bump, waltool::chosen_bump(options.revisions));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_TRY(session.check_stopped(where));
-  TRUSS_ASSIGN(auto evidence, session.examine_for_edit(options.dir, console));
+  TRUSS_ASSIGN(auto directory, session.read(options.dir, waltool::Depth::kStart, console));
+  TRUSS_ASSIGN(auto evidence, directory.evidence_for_edit());
   evidence.lost_commit.clear();  // A new cluster is how an operator keeps the lost writes.
   TRUSS_ASSIGN(const auto plan, waltool::plan_remember(evidence, waltool::judge(evidence), bump));
   // The plan ignores a member's refusal, but that refusal can show that the WAL lacks its end.
-  waltool::Evidence with_start = evidence;
-  if (!with_start.member)
-    with_start.member =
-        waltool::forecast_member(session.files, session.environment.process, where, evidence);
   TRUSS_ASSIGN(const std::string loss,
-               waltool::check_corrupt_end(with_start, plan.last, options.discard_lost));
+               waltool::check_corrupt_end(directory.evidence(), plan.last, options.discard_lost));
   if (options.v2_phase.empty())
     TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.last));
   TRUSS_ASSIGN(const std::string content, waltool::content_id(session.files, where, evidence));
@@ -212,7 +191,8 @@ void add_remember(tool::Command& root, Session& session) {
   add_v2_option(command, &options->v2_phase);
   command
       .flag("--discard-lost",
-            "give up the entries in a corrupt end of the WAL; this may lose acknowledged writes",
+            "give up the entries that the directory is known to lack, such as those in a corrupt "
+            "end of the WAL; this may lose acknowledged writes",
             &options->discard_lost)
       .option("--undo", "FILE",
               "revert the membership change made by an earlier `walctl reset-members`; FILE is the "

@@ -1,15 +1,10 @@
-// A command inspects a data directory at one of three depths. Each includes the previous one and
-// returns its findings as a waltool::Evidence:
-// 1. gather() reads the files. look() does the same, but first reports a process that uses them.
-// 2. examine() also checks the database.
-// 3. forecast() also predicts what a member would do at startup, in `evidence.member`.
-
 #include "session.h"
 
 #include <algorithm>
-#include <cstdio>
+#include <cstdlib>
 #include <ostream>
 
+#include "truss/common/random.h"
 #include "truss/common/visible_text.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
@@ -18,8 +13,6 @@
 #include "truss/tool/progress.h"
 #include "truss/tool/prose.h"
 #include "truss/tool/report.h"
-#include "truss/waltool/input_kind.h"
-#include "truss/waltool/member_start.h"
 #include "truss/waltool/start.h"
 #include "truss/waltool/unread_input.h"
 
@@ -68,50 +61,22 @@ Result<std::uint64_t> Session::log_bytes(const datadir::DataDir& where) {
   return total;
 }
 
-Result<waltool::Evidence> Session::gather(const std::string& dir, tool::Console& console) {
+Result<waltool::Directory> Session::read(const std::string& dir, waltool::Depth depth,
+                                         tool::Console& console) {
   TRUSS_ASSIGN(const auto where, locate(dir));
+  if (depth > waltool::Depth::kFiles) TRUSS_TRY(waltool::check_reachable(files, where));
   TRUSS_ASSIGN(const std::uint64_t total, log_bytes(where));
-  auto evidence = [&] {
-    tool::Progress progress(console, clock, !output.no_progress, "reading", total);
-    return waltool::gather(files, where, [&](std::uint64_t done) { progress.update(done); });
-  }();
-  if (evidence && holder_of(files, where.wal).empty())
-    warn(console, waltool::ignored_files(files, where, *evidence));
-  return evidence;
-}
-
-Result<waltool::Evidence> Session::examine(const std::string& dir, tool::Console& console) {
-  TRUSS_ASSIGN(const auto where, locate(dir));
-  TRUSS_TRY(waltool::check_reachable(files, where));
-  TRUSS_ASSIGN(waltool::Evidence evidence, gather(dir, console));
-  tool::Progress progress(console, clock, !output.no_progress, "checking the database", 0);
-  TRUSS_TRY(waltool::examine_db(files, where, evidence,
-                                [&](double done) { progress.update_share(done); }));
-  return evidence;
-}
-
-Result<waltool::Evidence> Session::forecast(const std::string& dir, tool::Console& console) {
-  TRUSS_ASSIGN(const auto where, locate(dir));
-  TRUSS_ASSIGN(waltool::Evidence evidence, examine(dir, console));
-  evidence.member = waltool::forecast_member(files, environment.process, where, evidence);
-  return evidence;
-}
-
-/// Keeps the prediction only if the member would start without a repair. A command that edits but
-/// does not repair then accepts every directory that fsck reports as CLEAN.
-Result<waltool::Evidence> Session::examine_for_edit(const std::string& dir,
-                                                    tool::Console& console) {
-  TRUSS_ASSIGN(waltool::Evidence evidence, forecast(dir, console));
-  if (evidence.replica)
-    TRUSS_TRY(waltool::reject_other_input(files, evidence.dir, Code::kFailedPrecondition));
-  if (!evidence.member_would(waltool::Outcome::kStarts)) evidence.member.reset();
-  return evidence;
-}
-
-Result<waltool::Evidence> Session::look(const std::string& dir, tool::Console& console) {
-  TRUSS_ASSIGN(const auto where, locate(dir));
-  report_lock_holder(where, console);
-  return gather(dir, console);
+  waltool::Directory out(files, where);
+  {
+    tool::Progress bar(console, clock, !output.no_progress, "reading", total);
+    TRUSS_TRY(out.read(waltool::Depth::kFiles,
+                       {.wal_bytes = [&](std::uint64_t done) { bar.update(done); }}));
+  }
+  if (holder_of(files, where.wal).empty())
+    warn(console, waltool::ignored_files(files, where, out.evidence()));
+  tool::Progress bar(console, clock, !output.no_progress, "checking the database", 0);
+  TRUSS_TRY(out.read(depth, {.database_share = [&](double done) { bar.update_share(done); }}));
+  return out;
 }
 
 bool Session::report_lock_holder(const datadir::DataDir& where, tool::Console& console) {
@@ -150,46 +115,24 @@ tool::Table release_table(const waltool::Evidence& evidence) {
   return table;
 }
 
-tool::Cell cell_if(bool known, tool::Cell cell, tool::Format format) {
-  if (known || format == tool::Format::kJson) return cell;
-  return std::string("unknown");
-}
-
-void write_unknown(tool::JsonWriter& json, const std::vector<std::string>& fields) {
-  if (fields.empty()) return;
-  json.key("unknown").begin_array();
-  for (const std::string& field : fields) json.value(field);
-  json.end_array();
-}
-
-void print_line(tool::Console& console, const std::string& line) {
-  console.out << tool::wrap_line(visible_text(line), console.columns);
-}
-
-void print_next(tool::Console& console, const std::string& next) {
-  if (!next.empty()) console.out << "next: " << next << "\n";
-}
-
 void warn(tool::Console& console, const std::vector<std::string>& lines) {
   for (const std::string& line : lines)
     console.err << tool::wrap_line("walctl: " + visible_text(line),
                                    console.err_is_tty ? console.columns : 0);
 }
 
-void print_steps(tool::Console& console, tool::Format format,
-                 const std::vector<std::string>& steps) {
-  tool::Table table(std::vector<tool::Column>{{"STEP", "step"}});
-  for (const std::string& step : steps) {
-    if (format == tool::Format::kText) print_line(console, step);
-    table.add({step});
-  }
-  if (format == tool::Format::kTable) console.out << table.box();
+std::vector<std::string> id_texts(const waltool::MemberIds& members) {
+  return tool::each(members, [](const auto& member) { return cluster::id_text(member.first); });
 }
 
-void write_ids(tool::JsonWriter& json, const waltool::MemberIds& members) {
-  json.key("memberIds").begin_array();
-  for (const auto& [id, learner] : members) json.value(cluster::id_text(id));
-  json.end_array();
+void add_unknown(tool::Record& record) {
+  if (const auto keys = record.unknown(); !keys.empty()) record.also("unknown", keys);
+}
+
+std::string scratch_path() {
+  const char* parent = std::getenv("TMPDIR");
+  return join_path(parent != nullptr && *parent != 0 ? parent : "/var/tmp",
+                   "walctl-" + std::to_string(entropy64()));
 }
 
 }  // namespace truss::walctl

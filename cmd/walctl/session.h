@@ -10,8 +10,8 @@
 #include "truss/tool/session.h"
 #include "truss/tool/values.h"
 #include "truss/waltool/data_dir.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/entries.h"
-#include "truss/waltool/evidence.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/situation.h"
 
@@ -36,12 +36,9 @@ struct Session : tool::Session {
   std::string fsck_command(const std::string& dir) const {
     return advise(dir, waltool::Finding::kUnjudged).next;
   }
-  /// Calls examine(), and adds a forecast of what a Truss member would do when started on the
-  /// directory.
-  Result<waltool::Evidence> forecast(const std::string& dir, tool::Console& console);
-  /// Calls forecast(), but keeps the forecast only if the member would start without a repair. A
-  /// command that makes no repair then accepts every directory that fsck reports as CLEAN.
-  Result<waltool::Evidence> examine_for_edit(const std::string& dir, tool::Console& console);
+  /// Locates `dir` and reads it up to `depth`, with progress bars and warnings of ignored files.
+  Result<waltool::Directory> read(const std::string& dir, waltool::Depth depth,
+                                  tool::Console& console);
   /// Runs `body` and returns its exit code. If `body` fails, prints the error and returns the
   /// exit code for that error.
   int run(tool::Console& console, const std::function<Result<int>()>& body,
@@ -49,12 +46,6 @@ struct Session : tool::Session {
   Result<datadir::DataDir> locate(const std::string& dir);
   /// Returns the total size of all WAL segments.
   Result<std::uint64_t> log_bytes(const datadir::DataDir& where);
-  /// Reads the directory's files, except for the database's keys, and returns the findings.
-  Result<waltool::Evidence> gather(const std::string& dir, tool::Console& console);
-  /// Calls report_lock_holder() and then gather(). Read-only commands use it.
-  Result<waltool::Evidence> look(const std::string& dir, tool::Console& console);
-  /// Calls gather() and waltool::examine_db() to collect all the evidence that a verdict needs.
-  Result<waltool::Evidence> examine(const std::string& dir, tool::Console& console);
   /// If a process has locked the WAL, names it on standard error, because it may be writing, and
   /// returns true.
   bool report_lock_holder(const datadir::DataDir& where, tool::Console& console);
@@ -81,22 +72,15 @@ void add_v2_option(tool::Command& command, std::string* phase);
 
 /// Returns the result of waltool::starts_by_release() as a table.
 tool::Table release_table(const waltool::Evidence& evidence);
-/// Returns `cell`, or the word `unknown` for a person. JSON keeps the type of the placeholder.
-tool::Cell cell_if(bool known, tool::Cell cell, tool::Format format);
-/// Writes the JSON field `"unknown":[…]`, which names the fields that hold only a placeholder.
-void write_unknown(tool::JsonWriter& json, const std::vector<std::string>& fields);
-/// Prints one line of prose with its control characters escaped. On a terminal, it is wrapped.
-void print_line(tool::Console& console, const std::string& line);
-/// Prints the `next:` line, unless `next` is empty.
-void print_next(tool::Console& console, const std::string& next);
 /// Prints each line to standard error.
 void warn(tool::Console& console, const std::vector<std::string>& lines);
-
-/// Prints completed or planned steps, one per line or as a table.
-void print_steps(tool::Console& console, tool::Format format,
-                 const std::vector<std::string>& steps);
-
-/// Writes the JSON field `"memberIds":[…]`.
-void write_ids(tool::JsonWriter& json, const waltool::MemberIds& members);
+/// How a report shows completed or planned steps.
+inline tool::LineStyle step_style() { return {.wrapped = true, .column = "STEP"}; }
+/// Returns the IDs of `members` in hexadecimal.
+std::vector<std::string> id_texts(const waltool::MemberIds& members);
+/// Adds the JSON field `unknown`, which names the fields so far that hold only a placeholder.
+void add_unknown(tool::Record& record);
+/// Returns an unused path for a temporary directory, in $TMPDIR or /var/tmp.
+std::string scratch_path();
 
 }  // namespace truss::walctl

@@ -19,100 +19,52 @@
 namespace truss::walctl {
 namespace {
 
-std::vector<std::string> unknown_columns(const waltool::Survivor& s) {
-  std::vector<std::string> out;
-  if (s.node_id == raft::kNoNode) out = {"memberId", "clusterId"};
-  if (s.term == raft::Term()) out.emplace_back("term");
-  if (s.last_term == raft::Term()) out.emplace_back("lastTerm");
-  if (!s.db_read) out.insert(out.end(), {"consistentIndex", "revision"});
-  if (s.members.empty()) out.emplace_back("members");
-  return out;
+tool::Record written_keys(const waltool::WrittenKeys& written) {
+  return tool::Record()
+      .also("count", written.count)
+      .also("keys", tool::Cell::of_keys(written.keys));
 }
 
-tool::Cell survey_cell(const waltool::Survivor& s, const char* key, tool::Cell cell,
-                       tool::Format format) {
-  return cell_if(std::ranges::count(unknown_columns(s), key) == 0, std::move(cell), format);
+/// The full table needs about 200 columns, so a `brief` one has those that decide the ranking.
+tool::Record survey_row(std::size_t rank, const waltool::Survivor& s, bool brief) {
+  using tool::known_if;
+  const auto wide = [brief](const char* title) { return brief ? "" : title; };
+  const bool has_id = s.node_id != raft::kNoNode;
+  const std::string members = join_words(s.members, " ", [](const auto& member) {
+    return cluster::id_text(member.first) + (member.second ? "(learner)" : "");
+  });
+  tool::Record row;
+  row.add("RANK", "rank", rank)
+      .add("DIR", "dir", s.dir)
+      .add(wide("MEMBER"), "memberId", known_if(has_id, cluster::id_text(s.node_id.value())))
+      .add(wide("CLUSTER"), "clusterId", known_if(has_id, cluster::id_text(s.cluster_id)))
+      .add("VERDICT", "verdict", waltool::verdict_name(s.verdict))
+      .add(wide("TERM"), "term", known_if(s.term != raft::Term(), s.term.value()))
+      .add("LAST TERM", "lastTerm", known_if(s.last_term != raft::Term(), s.last_term.value()))
+      .add("LAST", "lastIndex", s.usable_last.value())
+      .add("COMMIT", "commit", s.commit.value())
+      .add(wide("DB INDEX"), "consistentIndex", known_if(s.db_read, s.consistent_index))
+      .add("REVISION", "revision", known_if(s.revision > 0, s.revision))
+      .add(wide("MEMBERS"), "members", known_if(!s.members.empty(), members))
+      .add(wide("CHOOSING IT LOSES"), "loses", s.loses);
+  add_unknown(row);
+  const waltool::Divergence& divergence = s.divergence;
+  row.also("memberIds", id_texts(s.members)).also("differsFrom", divergence.first.value());
+  row.also("majority", divergence.majority).also("alone", divergence.alone);
+  row.also("dbDiffersFrom", s.other_db).also("wrote", written_keys(divergence.wrote));
+  return row.also("lacks", written_keys(divergence.lacks));
 }
 
-/// The full table needs about 200 columns, so a terminal gets the columns that decide the ranking.
-void print_briefly(tool::Console& console, const std::vector<waltool::Survivor>& survivors) {
-  constexpr tool::Format kText = tool::Format::kText;
-  tool::Table table({{"RANK", ""},
-                     {"DIR", ""},
-                     {"VERDICT", ""},
-                     {"LAST TERM", ""},
-                     {"LAST", ""},
-                     {"COMMIT", ""},
-                     {"REVISION", ""}});
-  std::uint64_t rank = 0;
+void print_ranking(const std::vector<waltool::Survivor>& survivors, tool::Format format,
+                   tool::Console& console) {
+  const bool brief = console.columns > 0 && format == tool::Format::kText;
+  std::vector<tool::Record> rows;
+  tool::Record losses;
   for (const waltool::Survivor& s : survivors) {
-    table.add({++rank, s.dir, waltool::verdict_name(s.verdict),
-               survey_cell(s, "lastTerm", s.last_term.value(), kText), s.usable_last.value(),
-               s.commit.value(), survey_cell(s, "revision", s.revision, kText)});
+    rows.push_back(survey_row(rows.size() + 1, s, brief));
+    losses.prose("choosing rank " + std::to_string(rows.size()) + " loses " + s.loses);
   }
-  console.out << table.text() << "\n";
-  for (std::size_t i = 0; i < survivors.size(); ++i)
-    print_line(console, "choosing rank " + std::to_string(i + 1) + " loses " + survivors[i].loses);
-  console.out << "\n";
-}
-
-tool::Table choices(const std::vector<waltool::Survivor>& survivors, tool::Format format) {
-  tool::Table table({{"RANK", "rank"},
-                     {"DIR", "dir"},
-                     {"MEMBER", "memberId"},
-                     {"CLUSTER", "clusterId"},
-                     {"VERDICT", "verdict"},
-                     {"TERM", "term"},
-                     {"LAST TERM", "lastTerm"},
-                     {"LAST", "lastIndex"},
-                     {"COMMIT", "commit"},
-                     {"DB INDEX", "consistentIndex"},
-                     {"REVISION", "revision"},
-                     {"MEMBERS", "members"},
-                     {"CHOOSING IT LOSES", "loses"}});
-  std::uint64_t rank = 0;
-  for (const waltool::Survivor& s : survivors) {
-    std::string members;
-    for (const auto& [id, learner] : s.members)
-      members += (members.empty() ? "" : " ") + cluster::id_text(id) + (learner ? "(learner)" : "");
-    const auto cell = [&](const char* key, tool::Cell value) {
-      return survey_cell(s, key, std::move(value), format);
-    };
-    table.add({++rank, s.dir, cell("memberId", cluster::id_text(s.node_id.value())),
-               cell("clusterId", cluster::id_text(s.cluster_id)), waltool::verdict_name(s.verdict),
-               cell("term", s.term.value()), cell("lastTerm", s.last_term.value()),
-               s.usable_last.value(), s.commit.value(), cell("consistentIndex", s.consistent_index),
-               cell("revision", s.revision), cell("members", members), s.loses});
-  }
-  return table;
-}
-
-void write_keys(tool::JsonWriter& json, const char* name, const waltool::WrittenKeys& written) {
-  json.key(name).begin_object().field("count", written.count).key("keys").begin_array();
-  for (const std::string& key : written.keys) json.begin_object().bytes("key", key).end_object();
-  json.end_array().end_object();
-}
-
-/// The rows of the table, each with how its log differs from the others'.
-std::string json_of(const std::vector<waltool::Survivor>& survivors) {
-  std::string out;
-  tool::JsonWriter json(out);
-  const tool::Table table = choices(survivors, tool::Format::kJson);
-  json.begin_array();
-  for (std::size_t i = 0; i < survivors.size(); ++i) {
-    const waltool::Divergence& divergence = survivors[i].divergence;
-    json.begin_object();
-    table.write_row(json, i);
-    write_unknown(json, unknown_columns(survivors[i]));
-    write_ids(json, survivors[i].members);
-    json.field("differsFrom", divergence.first.value()).field("majority", divergence.majority);
-    json.field("alone", divergence.alone).field("dbDiffersFrom", survivors[i].other_db);
-    write_keys(json, "wrote", divergence.wrote);
-    write_keys(json, "lacks", divergence.lacks);
-    json.end_object();
-  }
-  json.end_array();
-  return out + "\n";
+  console.out << tool::render_rows(rows, format) << (brief ? "\n" + losses.text() + "\n" : "");
 }
 
 /// Directories that can be compared entry by entry: they are different members of one cluster.
@@ -125,10 +77,9 @@ struct SurveyedCluster {
   Result<> rank(FileSystem& files) {
     TRUSS_ASSIGN(const auto divergences, waltool::compare_histories(files, logs));
     for (std::size_t i = 0; i < survivors.size(); ++i) survivors[i].divergence = divergences[i];
-    std::vector<datadir::DataDir> places;
-    for (const waltool::LogOfMember& log : logs) places.push_back(log.dir);
-    TRUSS_TRY(waltool::compare_dbs(files, places, survivors));
-    return waltool::rank(survivors);
+    TRUSS_TRY(waltool::compare_dbs(files, tool::each(logs, &waltool::LogOfMember::dir), survivors));
+    waltool::rank(survivors);
+    return {};
   }
 
   std::vector<waltool::Survivor> survivors;
@@ -138,7 +89,8 @@ struct SurveyedCluster {
 /// Raft's rules do not apply between clusters, so the highest revision comes first.
 std::vector<waltool::Survivor> ranked_together(std::vector<SurveyedCluster>& clusters) {
   std::ranges::stable_sort(clusters, std::greater(), [](const SurveyedCluster& cluster) {
-    return std::pair(!cluster.survivors.front().unusable, cluster.survivors.front().revision);
+    const waltool::Survivor& best = cluster.survivors.front();
+    return std::pair(!best.unusable || best.may_be_newly_restored, best.revision);
   });
   std::vector<waltool::Survivor> out;
   for (const SurveyedCluster& own : clusters) {
@@ -169,6 +121,12 @@ void warn_of_separate(const std::vector<SurveyedCluster>& clusters, tool::Consol
 }
 
 waltool::Advice advice_for(const Session& session, const std::vector<SurveyedCluster>& clusters) {
+  for (const SurveyedCluster& cluster : clusters) {
+    if (std::ranges::none_of(cluster.survivors, &waltool::Survivor::holds_lost_writes)) continue;
+    return {
+        {"the ranking cannot choose between the two sides of lost writes; save and compare "
+         "both, as docs/guides/lost-writes.md describes"}};
+  }
   const waltool::Survivor& first = clusters.front().survivors.front();
   const std::string& other =
       clusters.size() > 1 ? clusters[1].survivors.front().dir : first.other_db;
@@ -218,6 +176,26 @@ struct Unranked {
   std::map<std::string, std::int64_t> revisions;
 };
 
+Result<waltool::Survivor> read_survivor(Session& session, const std::string& dir,
+                                        tool::Console& console) {
+  TRUSS_ASSIGN(auto directory, session.read(dir, waltool::Depth::kStart, console));
+  const waltool::Evidence& evidence = directory.evidence();
+  warn(console, waltool::unreadable_parts(directory.paths(), evidence));
+  warn(console, tool::each(evidence.full_volumes, &waltool::FullVolume::text));
+  if (evidence.replica)
+    warn(console, {dir + ": is " + waltool::kReplicaDirectory + ", so it cannot be ranked"});
+  waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
+  if (survivor.holds_lost_writes)
+    warn(console, {dir + " may hold the only copy of writes that its cluster has lost; keep it"});
+  const Result<std::int64_t> served = directory.served_revision(scratch_path());
+  if (!served && survivor.db_read) {
+    warn(console, {dir + ": the revision does not count the writes that are only in the WAL: " +
+                   served.error().message});
+  }
+  survivor.revision = served.value_or(survivor.revision);
+  return survivor;
+}
+
 Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Console& console) {
   if (dirs.size() > 1 && !session.wal_dir.empty())
     return fail(Code::kInvalidArgument,
@@ -229,14 +207,7 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
   for (const std::string& dir : dirs) {
     TRUSS_ASSIGN(const auto where, session.locate(dir));
     in_use = session.report_lock_holder(where, console) || in_use;
-    TRUSS_ASSIGN(const auto evidence, session.forecast(dir, console));
-    warn(console, waltool::unreadable_parts(where, evidence));
-    for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
-    if (evidence.replica)
-      warn(console, {dir + ": is " + waltool::kReplicaDirectory + ", so it cannot be ranked"});
-    const waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
-    if (survivor.holds_lost_writes)
-      warn(console, {dir + " may hold the only copy of writes that its cluster has lost; keep it"});
+    TRUSS_ASSIGN(const waltool::Survivor survivor, read_survivor(session, dir, console));
     auto own = std::ranges::find_if(clusters, [&](const auto& c) { return c.admits(survivor); });
     if (own == clusters.end()) own = clusters.emplace(own);
     own->survivors.push_back(survivor);
@@ -247,29 +218,14 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
   warn_of_separate(clusters, console);
   const bool undecided = unranked.report(survivors.front(), console);
   const int code = unranked.revisions.empty() ? tool::kFine : tool::kIo;
-  if (session.json()) {
-    console.out << json_of(survivors);
-  } else if (console.columns > 0 && session.format() == tool::Format::kText) {
-    print_briefly(console, survivors);
-  } else {
-    console.out << choices(survivors, session.format()).render(session.format());
-  }
+  print_ranking(survivors, session.format(), console);
   if (session.json() || undecided) return code;
-  if (in_use) {
-    print_line(console,
-               "a member is running, so this ranking can still change. If the cluster has lost its "
-               "quorum for good, stop all members and run the survey again.");
-    return code;
-  }
-  if (std::ranges::any_of(survivors, &waltool::Survivor::holds_lost_writes)) {
-    print_line(console,
-               "the ranking cannot choose between the two sides of lost writes; save and compare "
-               "both, as docs/guides/lost-writes.md describes");
-    return code;
-  }
-  const waltool::Advice advice = advice_for(session, clusters);
-  for (const std::string& note : advice.notes) print_line(console, note);
-  print_next(console, advice.next);
+  const waltool::Advice advice =
+      in_use ? waltool::Advice{{"a member is running, so this ranking can still change. If the "
+                                "cluster has lost its quorum for good, stop all members and run "
+                                "the survey again."}}
+             : advice_for(session, clusters);
+  console.out << tool::Record().lines("", advice.notes, {.wrapped = true}).next(advice.next).text();
   return code;
 }
 
@@ -288,7 +244,9 @@ void add_survey(tool::Command& root, Session& session) {
           "voters whose directories are not given form a majority, the loss is unknown. It also "
           "compares the databases, because members that were restored from different backups can "
           "have identical WALs. Directories of different clusters, or with the same member ID, are "
-          "ranked only by their revisions. A directory without a WAL is not ranked, and makes "
+          "ranked only by their revisions. The revision is the one that a member would serve. To "
+          "count the writes that are only in the WAL, survey applies them to a copy of the "
+          "database in $TMPDIR or /var/tmp. A directory without a WAL is not ranked, and makes "
           "survey exit with code 3.")
       .arguments("DIR", "data directories of the members", dirs.get(), 1, tool::Hint::kFolder)
       .example("Compare a surviving member with a directory rescued from another machine:",

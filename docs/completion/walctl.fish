@@ -63,7 +63,7 @@ complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l keep-revisi
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l bump-revision -x -d 'raise the revision by N, so that new writes do not reuse the revisions of lost writes; use the same N for every member (default: one billion)'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l mark-compacted -d 'mark all earlier revisions as compacted, so that watch clients reload their data; this is the default, and the flag is accepted for compatibility with etcdutl'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l v2-deprecation -x -a 'write-only-drop-data write-only-skip-check' -d 'permit the deletion of the keys, users and roles of etcd\'s v2 API; without this flag, the command refuses to delete them'
-complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l discard-lost -d 'give up the entries in a corrupt end of the WAL; this may lose acknowledged writes'
+complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l discard-lost -d 'give up the entries that the directory is known to lack, such as those in a corrupt end of the WAL; this may lose acknowledged writes'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l undo -r -F -d 'revert the membership change made by an earlier `walctl reset-members`; FILE is the member/remember.undo file in the data directory'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l dry-run -s n -d 'print the steps of the membership change without changing any file; cannot be combined with --undo'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -a '(__fish_complete_directories)'

@@ -22,7 +22,7 @@ truss_library(waltool
     src/refill.cc
     src/remember.cc
     src/repair.cc
-    src/repair_plan.cc
+    src/ledger.cc
     src/revisions.cc
     src/snap_facts.cc
     src/start.cc
@@ -51,7 +51,7 @@ truss_library(waltool
     src/input_kind.cc
     src/judgement_text.cc
     src/replica_dir.cc
-    src/torn_write.cc
+    src/directory.cc
     src/salvage_mark.cc
   PUBLIC display common raft cluster schema snap tool wal apply datadir recovery
   PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::node_hash_map spdlog::spdlog)

@@ -36,7 +36,7 @@ struct Output {
 class Tools {
  public:
   explicit Tools(const Files& files) {
-    REQUIRE(make_dirs(disk, "/tmp"));  // The readers replay a WAL there.
+    REQUIRE(make_dirs(disk, "/var/tmp"));  // The readers replay a WAL there.
     for (const auto& [path, bytes] : files) {
       REQUIRE(make_dirs(disk, parent_path(path)));
       REQUIRE(disk.open(path, {.write = true, .create = true}).value()->pwrite(bytes, 0));

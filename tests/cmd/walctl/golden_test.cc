@@ -49,6 +49,8 @@ std::string check_forms(const std::string& name, std::vector<std::string> words,
   words.insert(words.end(), {"-o", "json"});
   const Run json = run(words);
   CHECK(text.code == json.code);
+  if (words.front() == "fsck")
+    CHECK(text.code == (name.starts_with("bitflip") ? 11 : name.starts_with("torn") ? 10 : 0));
   CHECK(text.err.empty() == note.empty());
   CHECK(text.err.find(note) != std::string::npos);
   check_golden(name + ".txt", without_path(text.out, words));
@@ -162,21 +164,6 @@ TEST_CASE("golden: which member of a cluster to go on with") {
   std::filesystem::current_path(test_support::unpacked("cluster3.tar.xz"));  // shown as given
   check_forms("cluster3.survey", {"survey", "c3.etcd", "c1.etcd", "c2.etcd"});
   std::filesystem::current_path(before);
-}
-
-TEST_CASE("golden: the verdicts of the damaged artefacts") {
-  const auto verdict = [](const std::string& artefact, const char* dir) {
-    const Run result =
-        run({"fsck", "-o", "json", test_support::unpacked(artefact + ".tar.xz") + "/" + dir});
-    return std::string(parsed(result.out)["verdict"].GetString()) + " " +
-           std::to_string(result.code);
-  };
-  CHECK(verdict("single", "s1.etcd") == "CLEAN 0");
-  CHECK(verdict("segments2", "seg.etcd") == "CLEAN 0");
-  CHECK(verdict("cluster3-removed-member", "c4.etcd") == "CLEAN 0");
-  CHECK(verdict("bitflip-middle", "s1.etcd") == "COVERED 11");
-  CHECK(verdict("torn-tail-sector", "s1.etcd") == "SAFE-TRIM 10");
-  CHECK(verdict("torn-tail-truncated", "s1.etcd") == "SAFE-TRIM 10");
 }
 
 TEST_CASE("golden: manual and completions in the tree are those of the commands") {

@@ -43,14 +43,19 @@ def test_values_and_effects_match_the_previous_release(lab, previous_programs, s
 
 
 def without_changed_advice(value):
-    """Removes the advice on copies and on --discard-lost, which is new, and the flags that `snapctl restore` no longer needs."""
+    """Removes the advice on copies and on --discard-lost, which is new, and the flags that `snapctl restore` no longer needs.
+
+    It also rewords the claims about other members that fsck had not asked, and ignores the file member/lost-data that a repair writes.
+    """
     if isinstance(value, dict):
         return {name: without_changed_advice(field) for name, field in value.items()}
     if isinstance(value, list):
-        return [without_changed_advice(item) for item in value if not str(item).startswith("a repair is possible with a loss: ")]
+        return [without_changed_advice(item) for item in value
+                if not str(item).startswith("a repair is possible with a loss: ") and "member/lost-data" not in str(item)]
     if not isinstance(value, str):
         return value
     text = value.removesuffix("; a copy of a running member needs --force-new-cluster once")
+    text = re.sub("no (reachable )?member has (an|offered a) ", "this member has no ", text)
     return re.sub(r"(snapctl restore [^`]*) --bump-revision 1000000000 --mark-compacted", r"\1", text)
 
 

@@ -84,7 +84,7 @@ def test_lost_writes_stop_the_member_until_it_is_forced(lab, name, copied):
     if copied:
         move_to_a_copy(member)
     before = contents(member)
-    assert walctl("fsck", member.data, code=12).out.startswith("LOST")
+    assert walctl("fsck", member.data, code=12).lines[1].startswith("LOST")
     assert member.launch().wait() == 1
     assert " lost, and no other member has a copy" in member.last_line and COPY_ADVICE in member.last_line
     assert contents(member) == before

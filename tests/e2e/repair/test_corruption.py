@@ -108,7 +108,8 @@ def documented_symptoms():
 
 def assert_fsck_reports(directory, verdict, text):
     result = walctl("fsck", directory.path, code=None)
-    assert result.lines[:1] == [verdict] and text in result.output, result.output
+    assert result.lines[1:2] == [verdict] and text in result.output, result.output
+    assert (result.lines[0] == "No repair is needed.") == (verdict == "CLEAN")
     return result
 
 

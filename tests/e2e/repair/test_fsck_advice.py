@@ -42,8 +42,27 @@ def test_a_member_without_its_snap_directory_recovers_from_its_peers(lab):
     shutil.rmtree(member.data / "member/wal")  # the new WAL does not start at the first entry
     member.start().stop()
     shutil.rmtree(member.data / "member/snap")
-    assert "recovers from the other members" in walctl("fsck", member.data, code=13).out
+    report = walctl("fsck", member.data, code=13)
+    assert report.lines[0].startswith("Start the member; it repairs itself from its peers") and "recovers from the other members" in report.out
+    assert "no member has" not in report.out  # fsck has asked none.
     assert member.start().get("key") == "value"
+
+
+def test_fsck_claims_nothing_about_peers_that_it_has_not_asked(lab):
+    source = stopped_with_keys(lab, 3)
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    for member in cluster:  # After a restore, the WAL does not have the oldest writes.
+        member.initial_cluster = cluster.initial_cluster
+        snapctl("restore", source.data, *member.identity_flags)
+    member = cluster.start()[2]
+    member.put("later", "value")
+    member.restart().put("last", "value")
+    member.stop()
+    member.db.write_bytes(member.db.read_bytes().replace(b"value 1", b"#" * 7))
+    report = walctl("fsck", "-o", "json", member.data, code=13).json
+    assert report["action"].startswith("Start the member; it repairs itself from its peers")
+    assert report["member"]["detail"].startswith("this member has no intact copy of")
+    assert member.start().count() == 5
 
 
 def test_the_database_of_another_cluster_can_be_moved_aside(lab):

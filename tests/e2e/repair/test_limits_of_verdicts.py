@@ -49,7 +49,7 @@ def test_a_corrupt_wal_does_not_hide_a_foreign_database(lab, kind):
     put_keys(member.start(), "other", 1, 9)
     member.stop()
     flip_every_copy(member.wal_files[-1], b"value 3")
-    assert walctl("fsck", member.data, code=11).lines[0] == "COVERED"
+    assert walctl("fsck", member.data, code=11).lines[1] == "COVERED"
     member.db.write_bytes(foreign)
     assert "does not contain the value that the entry wrote" in walctl("fsck", member.data, code=13).out
     walctl("repair", member.data, code=5)

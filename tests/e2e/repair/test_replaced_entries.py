@@ -72,7 +72,7 @@ def test_a_replaced_write_stays_uncommitted(lab, replacements):
     assert b"elected" in (lab.dir / "control.db").read_bytes()
 
     wal.write_bytes(segment.replace(b"elected", b"dlected", 1))
-    assert walctl("fsck", member.data, code=12).lines[0] == f"LOST {last + 1}..{last + 1}"
+    assert walctl("fsck", member.data, code=12).lines[1] == f"LOST {last + 1}..{last + 1}"
     walctl("repair", member.data, code=5)
     snapctl("cut", member.data, lab.dir / "cut.db", code=4)
     boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1)

@@ -4,14 +4,41 @@ import shutil
 
 import pytest
 
+from e2e.repair.directories import put_keys
 from e2e.repair.next_commands import last_resort, next_command, type_in
-from harness import TRUSS, walctl
+from harness import TRUSS, snapctl, walctl
 from harness.faults import flip_bit
 
 
 def test_survey_recommends_no_change_to_a_running_member(lab):
     survey = walctl("survey", lab.member().data)
     assert "a member is running" in survey.out and not next_command(survey)
+
+
+@pytest.mark.parametrize("database", ["outdated", "missing", "restored"])
+def test_survey_ranks_clusters_by_the_revision_that_a_member_would_serve(lab, database):
+    behind, ahead = lab.member(TRUSS), lab.member(TRUSS, "--backend-batch-interval=1h", start=False)
+    put_keys(behind, "key", 1, 5)
+    behind.stop()
+    if database == "restored":
+        snapctl("restore", "--keep-revisions", behind.data, *ahead.identity_flags)
+    put_keys(ahead.start(), "new", 1, 40)
+    ahead.call("kv/deleterange", key=b"absent")  # This entry creates no revision.
+    served = ahead.revision()
+    ahead.kill()
+    if database == "missing":
+        ahead.db.unlink()
+    else:
+        assert snapctl("status", "-o", "json", ahead.data).json["revision"] == served
+        assert walctl("info", "-o", "json", ahead.data).json["db"]["unappliedEntries"] > 40
+    scratch = lab.dir / "scratch"
+    scratch.mkdir()
+    rows = walctl("survey", "-o", "json", behind.data, ahead.data, env={"TMPDIR": scratch}).json
+    assert [(row["dir"], row["revision"]) for row in rows] == [(str(ahead.data), served), (str(behind.data), 6)]
+    assert not list(scratch.iterdir())
+    if database == "outdated":
+        assert "does not count the writes that are only in the WAL" in walctl("survey", ahead.data, env={"TMPDIR": scratch / "absent"}).err
+    assert ahead.start().revision() == served
 
 
 @pytest.mark.long
@@ -41,7 +68,7 @@ def test_a_directory_that_lost_data_is_no_witness_for_the_majority(lab):
         (second.data / "member/lost-data").write_text(marker)
         survey = walctl("survey", first.data, second.data).out
         assert "an unknown number of later writes" in survey and "no entry that is known" not in survey
-    assert walctl("fsck", second.data, code=13).lines[0] == "UNKNOWN"
+    assert walctl("fsck", second.data, code=13).lines[1] == "UNKNOWN"
 
 
 def test_recommended_commands_keep_a_separate_wal_directory(lab):

@@ -7,7 +7,7 @@ import pytest
 from e2e.repair.directories import PAGE, QUICK, TORN_RECORD, DataDir, put_keys
 from e2e.repair.next_commands import next_command
 from e2e.repair.test_no_false_alarm import flip_every_copy
-from harness import ETCD, TRUSS, boltctl, run, snapctl, walctl
+from harness import ETCD, TRUSS, boltctl, run, snapctl, wait_for, walctl
 from harness.faults import SmallDisk, overwrite
 
 NEW_CLUSTER = "--initial-cluster=a=http://127.0.0.1:1"
@@ -185,6 +185,38 @@ def test_a_corrupt_end_is_repaired_if_the_member_keeps_its_peers(lab):
     assert "--discard-lost" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
     walctl("repair", data.path)
     assert data.verdict() == "CLEAN"
+
+
+@pytest.mark.parametrize("damage", ["truncated", "corrupt"])
+def test_a_repair_does_not_hide_a_loss_from_a_new_cluster(lab, damage):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    member, data = cluster[0], DataDir(cluster[0].data)
+    member.put("kept")
+    member.stop()
+    end = data.used_bytes()
+    member.start().put("last", "<value>")
+    member.stop()
+    (data.path / "member/wal/last-sync").unlink()
+    if damage == "truncated":
+        os.truncate(data.wal, end)
+    else:
+        os.truncate(data.wal, 1 << 18)
+        overwrite(data.wal, data.used_bytes(), TORN_RECORD + b"\xff" * 1024)
+    assert "--discard-lost" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
+    assert "lost-data" in walctl("repair", data.path).out
+    assert "member/lost-data records" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
+    snapctl("cut", data.path, lab.dir / "cut.db", code=4)
+    snapctl("restore", data.path, "--data-dir", lab.dir / "restored", code=4)
+
+    copy = data.copy(lab.dir / "copy").path
+    walctl("reset-members", NEW_CLUSTER, "--discard-lost", copy)
+    walctl("reset-members", "--undo", copy / "member/remember.undo", copy)
+    walctl("reset-members", NEW_CLUSTER, copy, code=5)
+    walctl("reset-members", NEW_CLUSTER, "--discard-lost", copy)
+    assert lab.member(TRUSS, data=copy).count() >= 1
+
+    assert member.start().get("last") == "<value>"
+    wait_for(lambda: not (data.path / "member/lost-data").exists(), "the member to catch up")
 
 
 @pytest.mark.isolated

@@ -32,7 +32,7 @@ def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
     wait_until_synced(member, "acknowledged-value")
     member.kill()
     overwrite(member.wal_files[-1], offset_of(member, "acknowledged-value"), bytes(4096))
-    assert walctl("fsck", member.data, code=12).out.startswith("LOST")
+    assert walctl("fsck", member.data, code=12).lines[1].startswith("LOST")
     member.launch().wait_for_log("has caught up after losing data")
     member.wait_serving()
     assert member.count() == 1

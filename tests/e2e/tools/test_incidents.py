@@ -86,7 +86,7 @@ def test_fsck_does_not_call_a_changed_value_intact_or_an_intact_wal_lost(lab, re
     member.db.write_bytes(member.db.read_bytes().replace(b"the right value", b"the wrong value"))
     report = walctl("fsck", member.data, code=13 if restored else 10)
     assert "serves the wrong values" in report.out and "(intact)" not in report.out
-    assert report.lines[0] == ("UNKNOWN" if restored else "SAFE-TRIM") and ": lost" not in report.out
+    assert report.lines[1] == ("UNKNOWN" if restored else "SAFE-TRIM") and ": lost" not in report.out
 
 
 def test_fsck_does_not_ask_for_a_backup_if_a_repair_loses_nothing(lab):

@@ -59,7 +59,9 @@ void DatabaseRebuild::begin(const Services& environment, std::string path,
 Result<> DatabaseRebuild::create(const Services& environment) {
   // The revision is 0 if the page with the newest revision is corrupt.
   if (target_.revision == 0) {
-    return fail(Code::kDataLoss, "no member has an intact copy of the newest revisions");
+    return fail(Code::kDataLoss,
+                std::string(path_.empty() ? "this member has no" : "no member has an") +
+                    " intact copy of the newest revisions");
   }
   if (path_.empty()) return begin_bucket();
   const std::string dir = parent_path(path_);
@@ -163,6 +165,8 @@ Result<> DatabaseRebuild::take(SourceProgress& progress, const RecordQuery& quer
 Unexpected DatabaseRebuild::missing(const BucketPosition& end) const {
   const std::string range = range_text(bucket(), position_, end);
   if (!failure_.empty()) return fail(Code::kUnavailable, "cannot fetch " + range + ": " + failure_);
+  // A rehearsal has asked no other member.
+  if (path_.empty()) return fail(Code::kDataLoss, "this member has no intact copy of " + range);
   return fail(Code::kDataLoss, "no reachable member has an intact copy of " + range);
 }
 

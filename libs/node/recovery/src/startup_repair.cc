@@ -195,7 +195,9 @@ class StartupRepair {
     return note(no_usable_copy());
   }
 
-  static Unexpected no_usable_copy() {
+  Unexpected no_usable_copy() const {
+    if (rehearsed_)
+      return fail(Code::kDataLoss, "the WAL is not complete, and this member has no usable copy");
     return fail(Code::kDataLoss,
                 "the WAL is not complete, and no member has offered a usable copy");
   }

@@ -36,6 +36,8 @@ class Adviser {
 
   Advice run() {
     if (s_.saw_only_wal) ask_for_data_dir();
+    if (s_.holds_lost_writes)
+      first("Keep this directory, and compare it with the cluster, which has lost writes");
     if (s_.lacks_space) explain_full_volume();
     if (s_.finding == Finding::kNothing || s_.finding == Finding::kRepairable) warn_of_unstarted();
     // Advise a plain start first if that should repair the files (`only_starts`), or if the member
@@ -43,41 +45,51 @@ class Adviser {
     // member gives up intact data that its peers may need, so that command becomes only a note.
     const bool only_starts = (s_.recovers_from_peers || s_.rolls_back) && s_.ran_truss;
     if (only_starts) {
+      first(s_.rolls_back
+                ? "Start the member; it rolls back its last database transaction"
+                : "Start the member; it repairs itself from its peers if they have the data");
       note(
           "start the Truss member with its usual flags, while any other members are running or "
           "starting. The following lines apply only if it exits");
     }
     if (s_.only_refused) {
+      first("Remove the cause of the member's refusal, and start the member");
       note(
           "remove the cause of the refusal, for example with the release that wrote the files, and "
           "start the member with its usual flags. The following lines apply only if that fails");
     }
     const std::string next = choose();
-    if (!only_starts && !s_.only_refused) return {std::move(notes_), next};
+    if (!only_starts && !s_.only_refused) return {std::move(notes_), next, action_};
     if (!next.empty()) note("the next command is then `" + next + "`");
-    return {std::move(notes_), ""};
+    return {std::move(notes_), "", action_};
   }
 
  private:
   std::string choose() {
     switch (s_.finding) {
       case Finding::kNothing:
+        first("No repair is needed");
         break;
       case Finding::kUnjudged:
         return walctl({"fsck"});
       case Finding::kRepairable:
+        first("Run the repair below; it loses no committed entry");
         return walctl({"repair"});
       case Finding::kWalOnly:
+        first("Check the member's data directory, because its WAL alone is not enough");
         return s_.file.empty() ? "" : command_line({"walctl", "fsck", s_.file});
       case Finding::kCompressedWal:
+        first("Unpack the WAL segments");
         note("unpack the segments under their present names, and run `" + walctl({"fsck"}) + "`");
         return command_line({"ls", "-l", s_.file});
       case Finding::kWrongWalDir:
+        first("Check the data directory without --wal-dir");
         note(
             "the data directory has a WAL of its own, as `snapctl restore` writes it. If the next "
             "command accepts that WAL, start the member without --wal-dir");
         return command_line({"walctl", "fsck", s_.dir});
       case Finding::kForeignSnapFile:
+        first("Move the .snap file that belongs to another history aside");
         return move_aside() + " && " + walctl({"fsck"});
       case Finding::kForeignDatabase:
         return after_foreign_database();
@@ -86,6 +98,7 @@ class Adviser {
       case Finding::kMissingWal:
         return without_wal();
       case Finding::kDamagedReplica:
+        first("Replace this replica");
         note(std::string(kReplicaRemedy) + "; see docs/guides/replicated-service.md");
         break;
       case Finding::kCorruptFile:
@@ -124,6 +137,7 @@ class Adviser {
   }
 
   void explain_full_volume() {
+    first("Free some space on the member's volume");
     note(
         "remove other files from the volume, enlarge it, or move the member's files to a larger "
         "one, but delete no WAL segment. A repair needs free space too");
@@ -146,6 +160,7 @@ class Adviser {
       note("start each such voter, or remove it with `etcdctl member remove ID`");
       return;
     }
+    first("Start the voter that was added last, which the cluster needs for its quorum");
     note("the cluster has no quorum until such a voter starts at that peer URL. " +
          last_resort(reset_members()));
   }
@@ -153,6 +168,7 @@ class Adviser {
   /// This repair loses nothing, so it precedes every restore, salvage and replacement.
   void offer_backup_repair() {
     if (!s_.oldest_backup) return;
+    offers_backup_ = true;
     note("if you have a backup of this cluster, run `" + walctl({"repair", "--backup", "BACKUP"}) +
          "`, which keeps all later writes from the WAL. It changes nothing unless the backup "
          "includes entry " +
@@ -162,6 +178,7 @@ class Adviser {
 
   std::string after_loss() {
     if (!s_.unpack.empty()) {
+      first("Unpack the database");
       note("put the unpacked database in place of this file, and run `" + walctl({"fsck"}) + "`");
       return s_.unpack;
     }
@@ -175,7 +192,8 @@ class Adviser {
       return restore(s_.db);
     }
     // A salvage only writes a new file, and may find the list of members.
-    if (s_.first_lost == raft::Index() || !s_.members.is_single_member()) return salvage();
+    if (s_.first_lost == raft::Index() || !s_.members.is_single_member()) return salvage_first();
+    first("Give up the lost entries with the repair below");
     // Unlike a salvage, a repair can also restore records by their checksums.
     note("to keep every entry before entry " + number(s_.first_lost) +
          ", run the next command, or " + forced_start() +
@@ -186,6 +204,7 @@ class Adviser {
   /// The IDs and addresses in such files may be those of another cluster, so no command uses them.
   std::string after_foreign_database() {
     if (s_.may_be_newly_restored) {
+      first("Start the member, unless you have replaced its database");
       note(
           "unless you have replaced the database since the member last ran, start the member with "
           "its usual flags, which keeps the writes in the WAL. The following lines apply only if "
@@ -200,13 +219,19 @@ class Adviser {
            "`");
       if (s_.was_forced) note("the WAL may lack the last writes before --force-new-cluster");
       if (s_.replay == Situation::Replay::kKeepsMore) {
+        first("Move the database aside, and rebuild it from the WAL");
         if (s_.database != Database::kCorrupt)
           note("to keep the keys of the database instead, run `" + restore_command(s_.db) + "`");
         return replay;
       }
     }
     if (s_.database != Database::kCorrupt) return restore(s_.db);
-    return has_peers() ? new_cluster(salvage()) : salvage();
+    return has_peers() ? new_cluster(salvage()) : salvage_first();
+  }
+
+  std::string salvage_first() {
+    first("Salvage the intact records");
+    return salvage();
   }
 
   /// No command is safe, because the WAL may only be in another place.
@@ -246,6 +271,7 @@ class Adviser {
   /// these bootstrap an empty cluster if --initial-cluster names no other member.
   std::string replace_member() {
     if (s_.members.removed) {
+      first("Leave this member stopped, because it was removed from its cluster");
       note(
           "this member was removed from its cluster, which no longer needs its files. To add it "
           "again, see docs/guides/membership.md");
@@ -262,9 +288,11 @@ class Adviser {
     if (s_.database != Database::kMissing)
       note("if no other directory and no backup is usable, run `" + salvage() + "`");
     if (s_.members.other_voters() < (self_.is_learner ? 1U : 2U)) {
+      first("Recover the cluster from the directory that has the most data");
       note("the other members have no quorum without this one, so they cannot replace it");
       return {};
     }
+    first("Replace this member, if the other members have a quorum");
     const std::string etcdctl = etcdctl_for_peers();
     if (etcdctl.empty() || own_urls_.empty() || self_.id == raft::kNoNode) {
       note("otherwise " + replacement());
@@ -286,6 +314,7 @@ class Adviser {
   /// Only a start can replay the WAL and then raise the revision, which clients need after a loss.
   std::string force_start() {
     warn_of_peers();
+    first("Restore a backup, or force a start without the lost entries");
     note("restore a backup; without one, to keep every entry before entry " +
          number(s_.first_lost) + ", " + forced_start() + ". `" + walctl({"log"}) +
          "` lists the writes");
@@ -294,6 +323,7 @@ class Adviser {
 
   std::string restore_backup() {
     warn_of_peers();
+    first("Restore a backup");
     note("the keys cannot be recovered from here, so restore a backup with `" +
          restore_command("BACKUP") + "`");
     if (s_.has_wal) note("`" + walctl({"log"}) + "` lists the writes that the WAL still has");
@@ -302,6 +332,7 @@ class Adviser {
 
   std::string restore(const std::string& source) {
     std::string next = new_cluster(restore_command(source));
+    first("Restore the database into a new data directory");
     note((next.empty() ? "if you run that restore" : "after the restore") +
          std::string(", start the member with ") + command_line({"--data-dir", s_.restored}) +
          (s_.wal_dir.empty() ? "" : ", and without " + command_line({"--wal-dir", s_.wal_dir})));
@@ -321,6 +352,7 @@ class Adviser {
 
   void warn_of_peers() {
     if (s_.members.is_single_member()) return;
+    first("Replace this member, if other members have a quorum");
     note((has_peers() ? "this data comes from a cluster of several members"
                       : "the files do not show whether the cluster has other members") +
          (". If other members still have a quorum, restore nothing, but " + replacement()));
@@ -401,12 +433,20 @@ class Adviser {
            (own_urls_.empty() ? "http://localhost:2380" : join_words(own_urls_, "," + prefix));
   }
   bool has_peers() const { return !s_.members.peers.empty(); }
+  /// Sets the action, unless a more urgent one is set.
+  void first(const std::string& action) {
+    if (!action_.empty()) return;
+    action_ = (offers_backup_ ? "Repair from a recent backup if you have one. Otherwise: " : "") +
+              action + ".";
+  }
   void note(const std::string& line) { notes_.push_back(tool::program_names().in_message(line)); }
 
   const Situation& s_;
   const cluster::Member& self_;
   const Words own_urls_;
   Words notes_;
+  std::string action_;
+  bool offers_backup_ = false;
 };
 
 }  // namespace

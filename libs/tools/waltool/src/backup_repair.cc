@@ -4,19 +4,17 @@
 
 #include "backup_history.h"
 #include "number.h"
-#include "repair_plan.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/forwarding_files.h"
 #include "truss/common/own_files.h"
 #include "truss/snap/image.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/known_members.h"
-#include "truss/waltool/member_start.h"
 #include "truss/waltool/output_path.h"
 #include "truss/waltool/refill.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/torn_write.h"
 #include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
@@ -87,7 +85,7 @@ std::string objection_to_backup(const Evidence& e, const Judgement& judgement, I
     const bool has_term = e.db->membership.cluster_version >= "3.5";
     if (has_term && contradicts_entry(e, {applied, raft::Term(e.db->meta.term)}))
       return ends + ", which has another term in the WAL";
-    if (!has_term && !is_sole_voter(known_members(e))) {
+    if (!has_term && !known_members(e).is_sole_voter()) {
       return ends + " and records no term, but the WAL is committed only up to entry " +
              number(e.state.commit) + ", so a leader may have replaced its later entries";
     }
@@ -158,9 +156,8 @@ std::optional<Index> oldest_usable_backup(const Evidence& e, const Judgement& ju
   return gaps.back().last < needed ? std::optional(gaps.back().last) : std::nullopt;
 }
 
-Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const DataDir& dir,
-                                      const Evidence& evidence, const Judgement& judgement,
-                                      const std::string& backup) {
+Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      const Judgement& judgement, const std::string& backup) {
   if (evidence.replica) TRUSS_TRY(reject_other_input(fs, dir.wal, Code::kFailedPrecondition));
   if (evidence.is_wal_only()) {
     return fail(Code::kFailedPrecondition,
@@ -177,12 +174,11 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
   BackupPlan plan{backup, image.image_bytes, DataDir::in_member(dir.member)};
   plan.dir.wal = dir.wal;
   FilesWithBackup files(fs, plan);
-  TRUSS_ASSIGN(plan.evidence, gather(files, plan.dir));
-  Evidence& with = plan.evidence;
-  TRUSS_TRY(examine_db(files, plan.dir, with));
+  Directory replaced(files, plan.dir);
+  TRUSS_TRY(replaced.read(Depth::kStart));
+  Evidence& with = plan.evidence = replaced.evidence();
   if (!with.db || with.db_is(DatabaseCondition::kCorrupt) || with.examination.previous)
     return fail(Code::kCorruption, backup + ": the backup is unusable: " + with.database.error);
-  with.member = forecast_member(files, process, plan.dir, with);
   plan.judgement = judge(with);
   plan.discards_end = is_alone_with_corrupt_end(with, plan.judgement);
   if (plan.discards_end) {

@@ -215,12 +215,6 @@ bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
 
 }  // namespace
 
-std::uint64_t Evidence::bytes() const {
-  std::uint64_t sum = 0;
-  for (const SegmentFacts& segment : segments) sum += segment.file_bytes;
-  return sum;
-}
-
 Result<> check_no_lost_commit(const Evidence& evidence) {
   if (!evidence.holds_lost_writes()) return {};
   return fail(Code::kFailedPrecondition, evidence.lost_commit);

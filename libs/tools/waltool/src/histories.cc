@@ -7,6 +7,7 @@
 #include "truss/common/crc32c.h"
 #include "truss/raft/codec.h"
 #include "truss/waltool/entries.h"
+#include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
 
 namespace truss::waltool {
@@ -36,12 +37,10 @@ std::optional<Index> first_difference(const EntrySums& a, const EntrySums& b) {
   return std::nullopt;
 }
 
-/// Returns true for a member removal written by --force-new-cluster. Unlike a removal that a client
-/// requested, it has no request ID.
 bool is_forced_removal(const LogEntry& entry) {
   if (entry.type != raft::EntryType::kConfChange) return false;
   const auto change = raft::decode_conf_change(entry.data);
-  return change && change->type == raft::ConfChangeType::kRemoveNode && change->id == 0;
+  return change && is_forced(*change);
 }
 
 Result<> read_divergent_entries(FileSystem& fs, const DataDir& dir, Divergence& divergence) {
@@ -59,12 +58,6 @@ Result<> read_divergent_entries(FileSystem& fs, const DataDir& dir, Divergence& 
     if (divergence.wrote.keys.size() < WrittenKeys::kMaxListed)
       divergence.wrote.keys.push_back(key);
   return {};
-}
-
-/// Sets `majority`. If two members committed different entries at one index, only one of the
-/// entries can have had a majority.
-void find_majority(std::vector<Divergence>& divergences) {
-  for (Divergence& p : divergences) p.majority = p.first > Index(0) && p.committed && !p.alone;
 }
 
 /// Ranks the cost of discarding divergent entries. Entries committed by a majority rank highest.
@@ -93,8 +86,9 @@ Result<std::vector<Divergence>> compare_histories(FileSystem& fs,
     if (others[i].empty()) continue;
     out[i].committed = logs[i].commit >= out[i].first;
     TRUSS_TRY(read_divergent_entries(fs, logs[i].dir, out[i]));
+    // If two members committed different entries at one index, only one can have had a majority.
+    out[i].majority = out[i].committed && !out[i].alone;
   }
-  find_majority(out);
   for (std::size_t i = 0; i < logs.size(); ++i) {
     if (others[i].empty()) continue;
     out[i].other = *std::ranges::max_element(

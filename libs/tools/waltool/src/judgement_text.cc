@@ -1,7 +1,6 @@
-#include "judgement_text.h"
-
 #include <algorithm>
 
+#include "ledger.h"
 #include "number.h"
 
 namespace truss::waltool {
@@ -9,40 +8,19 @@ namespace {
 
 using raft::Index;
 
-std::string entry_span(const IndexRange& range) {
-  return range.first == range.last ? "entry " + number(range.first)
-                                   : "entries " + number(range.first) + " to " + number(range.last);
-}
-
 class Explanation {
  public:
-  Explanation(const Evidence& evidence, const StartingPoint& from, const Reasons& reasons,
-              Judgement& out)
-      : e_(evidence), from_(from), reasons_(reasons), out_(out) {}
+  Explanation(const Ledger& ledger, Judgement& out) : e_(ledger.e), from_(ledger), out_(out) {}
 
-  void write() {
-    using enum Reasons::Rule;
-    switch (reasons_.rule) {
-      case kLostWrites:
-        return explain_lost_writes();
-      case kMemberRepairs:
-        return explain_repair_by_member();
-      case kReplica:
-        return explain_replica();
-      case kRollback:
-        explain_rollback();
-        break;
-      case kMemberObjects:
-        say(e_.has_snap_dir ? "the WAL is intact, but a Truss member cannot start on this directory"
-                            : "the WAL is intact, but member/snap and its database are missing");
-        break;
-      case kDamage:
-        explain_missing_state();
-        explain_uncertainty();
-        break;
-      case kIntact:
-        break;
+  void write(Rule rule) {
+    if (rule == Rule::kLostWrites) return explain_lost_writes();
+    if (rule == Rule::kMemberRepairs) return explain_repair_by_member();
+    if (rule == Rule::kReplica) return explain_replica();
+    if (rule == Rule::kMemberObjects) {
+      say(e_.has_snap_dir ? "the WAL is intact, but a Truss member cannot start on this directory"
+                          : "the WAL is intact, but member/snap and its database are missing");
     }
+    for (const std::string& line : from_.findings) say(line);
     explain_files();
     explain_entries();
     explain_repair();
@@ -81,73 +59,6 @@ class Explanation {
         "has");
   }
 
-  void explain_rollback() {
-    say("the last database transaction is corrupt: " + reasons_.rolled_back_fault);
-    say("the previous transaction is intact and includes entries up to " +
-        std::to_string(e_.db->meta.consistent_index) +
-        ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
-        "but etcd needs walctl repair");
-  }
-
-  void explain_missing_state() {
-    if (reasons_.lacks_restored_keys)
-      say("the cluster was restored from a snapshot, and the keys of that snapshot were stored "
-          "only in the database");
-    for (const IndexRange& range : reasons_.without_members) {
-      say(entry_span(range) +
-          ": the database contains these changes, but the cluster membership cannot be recovered, "
-          "because the database's member list may be wrong and no .snap file covers these entries");
-    }
-    for (const IndexRange& range : reasons_.unchecked)
-      say(entry_span(range) + ": missing from the WAL");
-  }
-
-  void explain_uncertainty() {
-    using enum Reasons::Uncertainty;
-    switch (reasons_.uncertainty) {
-      case kNone:
-        return;
-      case kCompressedSegment:
-        return say(e_.packed_segment);
-      case kWalOnly:
-        return say(
-            "the WAL is damaged, and only the member's database can show whether data is lost");
-      case kMismatch:
-        for (const Mismatch& mismatch : out_.mismatches) say(mismatch.why);
-        return;
-      case kNoIdentity:
-        return say(
-            "no METADATA record is readable, so the member and cluster that own this WAL are "
-            "unknown");
-      case kHeadlessSegment:
-        return say(
-            "the header of the last WAL segment is missing although it had been synced, so the "
-            "segment may also have lost entries");
-      case kSearchLimit:
-        return say(
-            "walctl reached its search limit while looking for valid records after the corrupt "
-            "region, so more records may exist");
-      case kWrongDatabase:
-        return say("the WAL is intact, but does not reach back far enough to rebuild the database");
-      case kCorruptDatabase:
-        return say(std::string("the database is ") +
-                   (e_.db_is(DatabaseCondition::kOtherFile) ? "unreadable" : "corrupt") +
-                   ", and the WAL is not complete enough to rebuild it: " + e_.database.error);
-      case kForcedCluster:
-        return say(
-            "the WAL cannot replace the database, because it may lack the last writes before "
-            "--force-new-cluster");
-      case kCutWithoutDatabase:
-        return say(
-            "the WAL breaks off and the database is missing or unreadable; no crash causes both, "
-            "so acknowledged writes may be lost");
-      case kCorruptEnd:
-        return say(
-            "the end of the WAL is corrupt or missing, no crash explains that, and no other member "
-            "has a copy, so acknowledged writes may be lost");
-    }
-  }
-
   void explain_files() {
     if (e_.other_programs)
       say("this WAL uses etcd's format but belongs to another program, so only its records were "
@@ -166,11 +77,12 @@ class Explanation {
       say("the WAL is older than its sync record, as in a restored backup; "
           "the member starts without any entries after " +
           number(e_.entries.last()) + ", unless other members still have them");
-    for (const SnapFacts* snap : reasons_.unusable_snaps) {
-      say(snap->name + " is unusable: " +
-          (snap->readable ? "it is newer than the WAL and the database, as after a rollback to a "
-                            "backup, so the member ignores it"
-                          : snap->error));
+    for (const SnapFacts& snap : e_.snaps) {
+      if (from_.is_usable(snap)) continue;
+      say(snap.name + " is unusable: " +
+          (snap.readable ? "it is newer than the WAL and the database, as after a rollback to a "
+                           "backup, so the member ignores it"
+                         : snap.error));
     }
   }
 
@@ -195,7 +107,7 @@ class Explanation {
   }
 
   void explain_repair() {
-    if (reasons_.lacks_term)
+    if (out_.repair.kind == RepairKind::kRefused && out_.verdict < Verdict::kLost && e_.identity)
       say("cannot repair: a new WAL would have to start after entry " + number(from_.applied) +
           ", but the term of that entry is unknown");
     if (!out_.repair.members.empty()) say("the database " + drift_text(e_, out_.repair.members));
@@ -239,16 +151,19 @@ class Explanation {
   }
 
   const Evidence& e_;
-  const StartingPoint& from_;
-  const Reasons& reasons_;
+  const Ledger& from_;
   Judgement& out_;
 };
 
 }  // namespace
 
-void explain_judgement(const Evidence& evidence, const StartingPoint& from, const Reasons& reasons,
-                       Judgement& judgement) {
-  Explanation(evidence, from, reasons, judgement).write();
+std::string entry_span(const IndexRange& range) {
+  return range.first == range.last ? "entry " + number(range.first)
+                                   : "entries " + number(range.first) + " to " + number(range.last);
+}
+
+void explain_judgement(const Ledger& ledger, Rule rule, Judgement& judgement) {
+  Explanation(ledger, judgement).write(rule);
 }
 
 }  // namespace truss::waltool

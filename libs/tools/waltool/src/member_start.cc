@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "truss/datadir/data_dir.h"
+#include "truss/recovery/lost_data.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/known_members.h"
@@ -73,10 +74,34 @@ void assume_initial_cluster(const KnownMembers& members, recovery::Settings& con
   config.initial_cluster_token.clear();  // The names are made up, so they must bootstrap nothing.
 }
 
+void add_findings(const Evidence& e, const Judgement& judgement, recovery::StartForecast& member) {
+  const bool wrong_values = e.db_is(DatabaseCondition::kWrongValues);
+  std::string& detail = member.detail;
+  if (member.outcome == Outcome::kStarts) {
+    if (detail.empty()) detail = "the findings above do not stop it";
+    if (!judgement.mismatches.empty())
+      detail = "it does not notice the mismatch, and may serve wrong data";
+    if (e.database.goes_unnoticed())
+      detail = wrong_values ? "it does not notice the corruption, and serves the wrong values"
+                            : "it does not notice the missing revisions, and serves wrong data";
+  } else if (member.outcome == Outcome::kRepairs) {
+    if (e.database.goes_unnoticed() && !e.examination.previous)
+      detail = wrong_values ? "the wrong values in the database stay wrong"
+                            : "the revisions that the database already lacks stay missing";
+    // A member with peers ignores a .snap file that its WAL does not record.
+    if (judgement.lost.empty() || member.last_index >= judgement.needed) return;
+    member.outcome = Outcome::kStartsIncomplete;
+    if (detail.empty()) detail = "it does not notice the lost entries";
+  } else if (member.outcome == Outcome::kRefuses && judgement.repair.kind != RepairKind::kRefused &&
+             !e.member_ends_at(Case::kUnusable)) {
+    detail = "it needs `walctl repair` first";
+  }
+}
+
 }  // namespace
 
-MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& where,
-                            const Evidence& evidence, const AcceptedLosses& accepted) {
+MemberStart forecast_member(FileSystem& fs, const DataDir& where, const Evidence& evidence,
+                            const AcceptedLosses& accepted) {
   auto config = config_of(where, accepted);
   if (!config || evidence.other_programs || evidence.is_wal_only() ||
       evidence.examination.doubt == Examination::Doubt::kKeptChanging ||
@@ -86,20 +111,16 @@ MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& whe
   if (!evidence.db || evidence.db->membership.members.empty())
     assume_initial_cluster(known_members(evidence), *config);
   tool::UnlockedFiles files(fs);
-  recovery::StartForecast forecast =
-      with_offline_member(files, process, [&](const recovery::Services& env) {
-        return recovery::forecast_start(*config, env, fails_to_load(evidence));
-      });
-  if (forecast.outcome == Outcome::kRepairs && evidence.database.goes_unnoticed() &&
-      !evidence.examination.previous)
-    forecast.detail = evidence.db_is(DatabaseCondition::kWrongValues)
-                          ? "the wrong values in the database stay wrong"
-                          : "the revisions that the database already lacks stay missing";
-  return forecast;
+  SystemProcess process;
+  return with_offline_member(files, process, [&](const recovery::Services& env) {
+    return recovery::forecast_start(*config, env, fails_to_load(evidence));
+  });
 }
 
-MemberStart require_writable(const DataDir& where, const Evidence& evidence,
-                             const MemberStart& member) {
+MemberStart describe_start(const DataDir& where, const Evidence& evidence,
+                           const Judgement& judgement) {
+  MemberStart member = evidence.member;
+  if (member && judgement.verdict != Verdict::kClean) add_findings(evidence, judgement, *member);
   if (!member || member->outcome == Outcome::kRefuses) return member;
   // The member's user is unknown, unless the owner of the directory runs this command.
   struct stat directory {};
@@ -145,41 +166,18 @@ Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
   return repaired;
 }
 
-bool may_discard_lost(const Evidence& evidence, const Judgement& judgement) {
-  return evidence.member_ends_at(Case::kNoCopy) && judgement.mismatches.empty() &&
-         judgement.repair.kind == RepairKind::kRefused &&
-         known_members(evidence, judgement.former_members).other_voters() == 0;
+bool must_record_loss(const Evidence& evidence) {
+  return evidence.member_passes(Case::kLostEntries) && !evidence.lost_data &&
+         (evidence.db ? !evidence.db->foreign : evidence.synced.has_value());
+}
+
+Result<> record_loss(FileSystem& fs, tool::Names& names, const DataDir& where) {
+  TRUSS_TRY(recovery::record_lost_entries(fs, config_of(where, {}).value(), {}, {}));
+  TRUSS_TRY(names.keep_owner(where.wal, where.stranded_entries()));
+  return names.keep_owner(where.wal, where.lost_data());
 }
 
 const char* outcome_name(Outcome outcome) { return words_for(outcome).name; }
-
-MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement) {
-  MemberStart member = evidence.member;
-  if (!member || judgement.verdict == Verdict::kClean) return member;
-  if (member->outcome == Outcome::kStarts) {
-    if (evidence.db_is(DatabaseCondition::kWrongValues)) {
-      member->detail = "it does not notice the corruption, and serves the wrong values";
-    } else if (evidence.db_is(DatabaseCondition::kMissingRevisions)) {
-      member->detail = "it does not notice the missing revisions, and serves wrong data";
-    } else if (!judgement.mismatches.empty()) {
-      member->detail = "it does not notice the mismatch, and may serve wrong data";
-    } else if (member->detail.empty()) {
-      member->detail = "the findings above do not stop it";
-    }
-  }
-  // A member with peers ignores a .snap file that its WAL does not record.
-  if (member->outcome == Outcome::kRepairs && !judgement.lost.empty() &&
-      member->last_index < judgement.needed) {
-    member->outcome = Outcome::kStartsIncomplete;
-    if (member->detail.empty()) member->detail = "it does not notice the lost entries";
-  }
-  // The member's own advice, such as a restore, does not take walctl's repair into account.
-  if (member->outcome == Outcome::kRefuses && judgement.repair.kind != RepairKind::kRefused &&
-      !evidence.member_ends_at(Case::kUnusable)) {
-    member->detail = "it needs `walctl repair` first";
-  }
-  return member;
-}
 
 std::string member_start_text(const recovery::StartForecast& member) {
   std::string cases;

@@ -26,20 +26,6 @@ Result<LogLock> LogLock::take(FileSystem& fs, const DataDir& dir) {
   return out;
 }
 
-struct NewLog::Impl {
-  FileSystem& fs;
-  tool::Names& names;
-  const DataDir dir;
-  const std::string path;
-  const raft::SnapshotMark base;
-  std::unique_ptr<wal::Wal> wal;
-  tool::Unfinished unfinished;
-};
-
-NewLog::NewLog(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-NewLog::NewLog(NewLog&&) noexcept = default;
-NewLog::~NewLog() = default;
-
 namespace {
 
 constexpr std::uint64_t kLeastSegmentBytes = 256 << 10;
@@ -94,8 +80,7 @@ Result<NewLog> NewLog::create(FileSystem& fs, tool::Names& names, Process& proce
   if (!made && made.error().code == Code::kResourceExhausted) made = make(kLeastSegmentBytes);
   TRUSS_ASSIGN(auto wal, std::move(made));
   if (base.index > Index(0)) wal->save_snapshot(base, conf_state);
-  return NewLog(std::unique_ptr<Impl>(
-      new Impl{fs, names, dir, path, base, std::move(wal), tool::Unfinished(path)}));
+  return NewLog(fs, names, dir, base, std::move(wal));
 }
 
 Result<> NewLog::copy(const Evidence& evidence, Index last, bool drop_conf_changes) {
@@ -112,21 +97,21 @@ Result<> NewLog::copy(const Evidence& evidence, Index last, bool drop_conf_chang
     }
     bytes += entry.data.size();
     if (bytes >= kBatchBytes) {
-      impl_->wal->save({}, batch);
+      wal_->save({}, batch);
       batch.clear();
       bytes = 0;
     }
   };
-  TRUSS_TRY(each_good_entry(impl_->fs, impl_->dir, evidence, {impl_->base.index + 1, last}, take));
-  if (!batch.empty()) impl_->wal->save({}, batch);
+  TRUSS_TRY(each_good_entry(fs_, dir_, evidence, {base_.index + 1, last}, take));
+  if (!batch.empty()) wal_->save({}, batch);
   return {};
 }
 
 Result<> NewLog::finish(const raft::HardState& state) {
-  impl_->wal->append(state, {});
-  impl_->wal->sync();
-  impl_->wal->close();
-  impl_->wal.reset();
+  wal_->append(state, {});
+  wal_->sync();
+  wal_->close();
+  wal_.reset();
   return {};
 }
 
@@ -155,23 +140,13 @@ Result<> exchange_logs(FileSystem& fs, tool::Names& names, const std::string& wa
 }
 
 Result<> NewLog::put_in_place(const std::string& kept) {
-  const tool::InterruptGuard
-      steps;  // for some of them the old log has the name of an unfinished one
-  FileSystem& fs = impl_->fs;
-  const std::string& wal = impl_->dir.wal;
-  TRUSS_TRY(impl_->names.keep_owner(wal, impl_->path));
-  TRUSS_TRY(exchange_logs(fs, impl_->names, wal, impl_->path));
-  TRUSS_TRY(fs.rename(impl_->path, kept));
-  return fs.sync_dir(parent_path(wal));
-}
-
-Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir,
-                                              const Evidence& evidence, IndexRange range) {
-  std::vector<raft::Entry> entries;
-  TRUSS_TRY(each_good_entry(fs, dir, evidence, range, [&](const LogEntry& entry) {
-    entries.push_back({entry.term, entry.index, entry.type, SharedBytes::copy(entry.data)});
-  }));
-  return entries;
+  // Between the steps, the old WAL has the name of an unfinished one.
+  const tool::InterruptGuard guard;
+  const std::string path = path_of(dir_);
+  TRUSS_TRY(names_.keep_owner(dir_.wal, path));
+  TRUSS_TRY(exchange_logs(fs_, names_, dir_.wal, path));
+  TRUSS_TRY(fs_.rename(path, kept));
+  return fs_.sync_dir(parent_path(dir_.wal));
 }
 
 apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Evidence& evidence,

@@ -7,7 +7,6 @@
 #include "replay_start.h"
 #include "truss/schema/key_value.h"
 #include "truss/waltool/history_match.h"
-#include "truss/waltool/torn_write.h"
 #include "truss/waltool/value_check.h"
 #include "wal_replay.h"
 

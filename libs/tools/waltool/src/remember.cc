@@ -181,6 +181,17 @@ Result<DbMembers> db_members_in(bolt::DB& db) {
   return read_db_members(tx);
 }
 
+/// `member/lost-data` concerns the old cluster. It is set aside under a name that follows from that
+/// of the old WAL, and put back by --undo.
+Result<> move_loss_marker(FileSystem& fs, const DataDir& dir, const UndoFile& undo, bool back) {
+  std::string from = dir.lost_data();
+  std::string to = from + "." + undo.kept;
+  if (back) std::swap(from, to);
+  if (!exists(fs, from)) return {};
+  TRUSS_TRY(rename_over(fs, from, to));
+  return fs.sync_dir(dir.member);
+}
+
 /// What remember() has at hand.
 struct Work {
   FileSystem& fs;
@@ -265,6 +276,7 @@ struct Work {
     undo.kept = base_name(kept);
     TRUSS_TRY(write_undo(fs, names, dir, undo));
     TRUSS_TRY(log.put_in_place(kept));
+    TRUSS_TRY(move_loss_marker(fs, dir, undo, false));
     TRUSS_TRY(put_snap(document_of(cluster, new_db ? new_db->old : old), undo.replaced_snap));
     TRUSS_TRY(new_db ? replace_db(kept_db) : change_members(*db).map([](const auto&) {}));
     TRUSS_TRY(rename_first(fs, dir.wal, kSealed, kOpen));
@@ -499,6 +511,7 @@ Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& name
     if (!sealed(fs, dir.wal)) TRUSS_TRY(rename_first(fs, dir.wal, kOpen, kSealed));
     TRUSS_TRY(restore_db(fs, process, dir, undo));
     TRUSS_TRY(restore_snap(fs, dir, undo));
+    TRUSS_TRY(move_loss_marker(fs, dir, undo, true));
     TRUSS_TRY(restore_log(fs, names, dir, kept));
   } else if (facts.identity != undo.was) {
     return fail(Code::kFailedPrecondition,

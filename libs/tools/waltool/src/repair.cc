@@ -11,19 +11,55 @@
 #include "truss/snap/snap_file.h"
 #include "truss/tool/unfinished.h"
 #include "truss/wal/salvage.h"
+#include "truss/waltool/member_start.h"
 
 namespace truss::waltool {
 namespace {
 
 using raft::Index;
 
-Result<std::string> trim(FileSystem& fs, tool::Names& names, const DataDir& dir,
-                         const Evidence& evidence, std::uint64_t offset) {
-  const std::string path = evidence.segments.back().path;
-  const std::string kept = broken_name(fs, path);
+std::string broken_name(FileSystem& fs, const std::string& path) {
+  std::string out = path + ".broken";
+  for (int n = 1; exists(fs, out); ++n) out = path + ".broken." + std::to_string(n);
+  return out;
+}
+
+/// Copies a file that the repair will change, and returns the path of the copy.
+Result<std::string> keep_copy(FileSystem& fs, tool::Names& names, const std::string& path) {
+  std::string kept = broken_name(fs, path);
   TRUSS_TRY(copy_and_sync(fs, path, kept, ZeroChunks::kLeaveHoles));
   TRUSS_TRY(names.keep_owner(path, kept));
-  TRUSS_TRY(fs.sync_dir(dir.wal));
+  TRUSS_TRY(fs.sync_dir(parent_path(path)));
+  return kept;
+}
+
+/// Copies the WAL and the database, and returns the paths of the copies.
+Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,
+                                                const DataDir& dir) {
+  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
+  std::vector<std::string> kept = {free_name(fs, dir.wal + ".broken")};
+  TRUSS_TRY(fs.make_dir(kept.front()));
+  TRUSS_ASSIGN(const auto files, fs.list(dir.wal));
+  for (const std::string& name : files) {
+    if (!name.ends_with(".wal") && name != wal::kSyncRecordName) continue;
+    TRUSS_TRY(copy_and_sync(fs, join_path(dir.wal, name), join_path(kept.front(), name),
+                            ZeroChunks::kLeaveHoles));
+  }
+  TRUSS_TRY(fs.sync_dir(kept.front()));
+  if (!dir.db.empty())
+    TRUSS_TRY(copy_and_sync(fs, dir.db, kept.emplace_back(broken_name(fs, dir.db)),
+                            ZeroChunks::kLeaveHoles));
+  for (const std::string& path : kept) {
+    TRUSS_TRY(names.keep_owner(dir.wal, path));
+    TRUSS_TRY(fs.sync_dir(parent_path(path)));
+  }
+  return kept;
+}
+
+Result<std::string> trim(FileSystem& fs, tool::Names& names, const Evidence& evidence,
+                         std::uint64_t offset) {
+  const std::string path = evidence.segments.back().path;
+  TRUSS_ASSIGN(std::string kept, keep_copy(fs, names, path));
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
   TRUSS_ASSIGN(const std::uint64_t size, file->size());
   TRUSS_TRY(file->truncate(offset));
@@ -59,19 +95,18 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
   if (plan.new_snapshot) {
     const auto membership = apply::stored_membership(evidence.db.value_or(schema::Summary()));
     // An unusable file may have the name of the new one.
-    if (const std::string path = join_path(dir.snap, snap::snap_file_name(plan.base));
-        exists(fs, path)) {
-      const std::string kept = broken_name(fs, path);
-      TRUSS_TRY(copy_and_sync(fs, path, kept));
-      TRUSS_TRY(names.keep_owner(path, kept));
-      TRUSS_TRY(fs.sync_dir(dir.snap));
-    }
+    const std::string path = join_path(dir.snap, snap::snap_file_name(plan.base));
+    if (exists(fs, path)) TRUSS_TRY(keep_copy(fs, names, path));
     TRUSS_ASSIGN(conf, save_snapshot(fs, names, dir, plan.base, membership));
   }
   if (!names.check_exchangeable(dir.wal)) {
     // A mount point or a link cannot be exchanged, so its segments are replaced as a member does.
-    TRUSS_ASSIGN(const auto entries,
-                 read_entries(fs, dir, evidence, {plan.base.index + 1, plan.last}));
+    std::vector<raft::Entry> entries;
+    const auto source = entry_source(fs, dir, evidence, {plan.base.index + 1, plan.last});
+    TRUSS_TRY(source([&](const raft::Entry& entry) {
+      entries.push_back(entry);
+      return Result<>();
+    }));
     TRUSS_ASSIGN(const auto old, segments_of(fs, dir.wal));
     lock = {};  // rewrite() takes the locks itself.
     const wal::Rewrite contents{*evidence.identity, {plan.base, conf}, entries, plan.state};
@@ -127,12 +162,6 @@ Result<> adopt(FileSystem& fs, const DataDir& dir, raft::Index index) {
 
 }  // namespace
 
-std::string broken_name(FileSystem& fs, const std::string& path) {
-  std::string out = path + ".broken";
-  for (int n = 1; exists(fs, out); ++n) out = path + ".broken." + std::to_string(n);
-  return out;
-}
-
 Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::string& path) {
   if (path == dir.db) release_reserve(fs, path);
   std::string kept = broken_name(fs, path);
@@ -140,32 +169,13 @@ Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::s
   return kept;
 }
 
-Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,
-                                                const DataDir& dir) {
-  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  std::vector<std::string> kept = {free_name(fs, dir.wal + ".broken")};
-  TRUSS_TRY(fs.make_dir(kept.front()));
-  TRUSS_ASSIGN(const auto files, fs.list(dir.wal));
-  for (const std::string& name : files) {
-    if (!name.ends_with(".wal") && name != wal::kSyncRecordName) continue;
-    TRUSS_TRY(copy_and_sync(fs, join_path(dir.wal, name), join_path(kept.front(), name),
-                            ZeroChunks::kLeaveHoles));
-  }
-  TRUSS_TRY(fs.sync_dir(kept.front()));
-  if (!dir.db.empty())
-    TRUSS_TRY(copy_and_sync(fs, dir.db, kept.emplace_back(broken_name(fs, dir.db)),
-                            ZeroChunks::kLeaveHoles));
-  for (const std::string& path : kept) {
-    TRUSS_TRY(names.keep_owner(dir.wal, path));
-    TRUSS_TRY(fs.sync_dir(parent_path(path)));
-  }
-  return kept;
-}
-
 std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& evidence,
                                       const Judgement& judgement) {
   const RepairPlan& plan = judgement.repair;
   std::vector<std::string> out;
+  if (plan.records_loss)
+    out.push_back("write " + dir.lost_data() +
+                  ", so that the member fetches any lost entries from its peers before it serves");
   switch (plan.kind) {
     case RepairKind::kNone:
       out.emplace_back("nothing to do");
@@ -223,18 +233,26 @@ Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgem
 
 Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Process& process,
                                         const DataDir& dir, const Evidence& evidence,
-                                        const Judgement& judgement) {
+                                        const Judgement& judgement,
+                                        const AcceptedLosses& accepted) {
   const RepairPlan& plan = judgement.repair;
   auto steps = repair_steps(dir, evidence, judgement);
   if (plan.kind == RepairKind::kNone) return steps;
-  if (plan.kind == RepairKind::kRefused || plan.kind == RepairKind::kRecover)
+  if (plan.kind == RepairKind::kRefused)
     return fail(Code::kFailedPrecondition, dir.wal + ": " + steps.front());
   TRUSS_TRY(check_repair(dir, evidence, judgement));
+  const tool::InterruptGuard guard;
+  if (plan.kind == RepairKind::kRecover) {
+    TRUSS_ASSIGN(const auto originals, keep_originals(fs, names, dir));
+    for (const std::string& path : originals) steps.push_back("kept: " + path);
+    TRUSS_TRY(repair_as_member(fs, names, process, dir, evidence, accepted));
+    return steps;
+  }
   TRUSS_ASSIGN(LogLock lock, LogLock::take(fs, dir));
-  const tool::InterruptGuard steps_of_it;
+  if (plan.records_loss) TRUSS_TRY(record_loss(fs, names, dir));
   std::string kept;
   if (plan.kind == RepairKind::kTrim) {
-    TRUSS_ASSIGN(kept, trim(fs, names, dir, evidence, plan.trim_offset));
+    TRUSS_ASSIGN(kept, trim(fs, names, evidence, plan.trim_offset));
   } else if (plan.kind == RepairKind::kGoBack) {
     TRUSS_ASSIGN(kept, go_back(fs, names, dir));
   } else if (plan.kind == RepairKind::kAdopt) {

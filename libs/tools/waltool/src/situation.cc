@@ -94,9 +94,7 @@ void describe_mismatch(FileSystem& fs, const Evidence& e, const Mismatch& first,
   if (s.finding != Finding::kForeignDatabase) return;
   s.was_forced = std::ranges::any_of(e.conf_changes, is_forced, &ConfChangeAt::change);
   s.replay = result_of_replay(e, s.was_forced);
-  s.may_be_newly_restored = e.member_would(Outcome::kStarts) &&
-                            e.examination.doubt == Examination::Doubt::kNoCommonWrite &&
-                            e.db->meta.consistent_index == founded_through(e).value();
+  s.may_be_newly_restored = e.may_be_newly_restored();
 }
 
 }  // namespace
@@ -112,7 +110,8 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
     return s;
   }
   // The operator must first compare both sides, which the member's own message explains.
-  if (e.holds_lost_writes()) return s;
+  s.holds_lost_writes = e.holds_lost_writes();
+  if (s.holds_lost_writes) return s;
   s.finding = e.replica ? Finding::kDamagedReplica : Finding::kLoss;
   s.has_wal = true;
   s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));

@@ -5,6 +5,9 @@
 #include <tuple>
 
 #include "number.h"
+#include "truss/common/check.h"
+#include "truss/common/join.h"
+#include "truss/tool/report.h"
 #include "truss/tool/values.h"
 
 namespace truss::waltool {
@@ -49,12 +52,6 @@ std::string other_side(const Survivor& s, const Survivor& other) {
   if (there.alone) return what + ", which that member wrote alone after --force-new-cluster";
   if (there.committed) return what + ", which that member considers committed";
   return what + ", which are not known to be committed";
-}
-
-std::vector<std::string> names_of(const std::vector<Survivor>& survivors) {
-  std::vector<std::string> out;
-  for (const Survivor& s : survivors) out.push_back(s.dir);
-  return out;
 }
 
 /// The highest entry that is known to be committed, and the longest log, among those that go on as
@@ -127,14 +124,14 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   const bool refused = judgement.repair.kind == RepairKind::kRefused;
   out.db_read = e.db.has_value();
   out.wal_only = e.is_wal_only();
+  out.may_be_newly_restored = e.may_be_newly_restored();
   out.db_whole = e.db && !e.db_lost();
   out.unusable = !judgement.mismatches.empty() || out.wal_only || (refused && !out.db_whole);
   // A directory that holds lost writes is refused even if it is intact.
   out.holds_lost_writes = e.holds_lost_writes();
   const bool intact = !refused || (out.holds_lost_writes && e.faults.empty());
-  out.complete = intact && !out.unusable && !e.lost_data && !e.member_would(Outcome::kNeedsPeers) &&
-                 !e.member_would(Outcome::kStartsIncomplete) && !e.ends_before_sync &&
-                 judgement.repair.given_up.empty();
+  out.complete = intact && !out.unusable && !e.is_known_incomplete() &&
+                 !e.member_would(Outcome::kNeedsPeers) && judgement.repair.given_up.empty();
   out.founded = founded_through(e) > Index(0);
   out.term = e.state.term;
   out.commit = judgement.committed;
@@ -163,20 +160,13 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   return out;
 }
 
-Result<> rank(std::vector<Survivor>& survivors) {
+void rank(std::vector<Survivor>& survivors) {
   for (const Survivor& s : survivors) {
-    if (s.cluster_id != survivors.front().cluster_id)
-      return fail(Code::kInvalidArgument,
-                  s.dir + " and " + survivors.front().dir +
-                      " belong to different clusters: pass directories from one cluster only");
-    for (const Survivor& other : survivors) {
-      if (&other != &s && other.node_id == s.node_id)
-        return fail(Code::kInvalidArgument,
-                    s.dir + " and " + other.dir +
-                        " belong to the same member: pass only one directory per member");
-    }
+    TRUSS_CHECK(s.cluster_id == survivors.front().cluster_id &&
+                    std::ranges::count(survivors, s.node_id, &Survivor::node_id) == 1,
+                "raft's rules rank only different members of one cluster");
   }
-  const auto dirs = names_of(survivors);
+  const auto dirs = tool::each(survivors, &Survivor::dir);
   std::ranges::sort(survivors, std::greater(), [](const Survivor& s) {
     // Equal logs lead to the same data, unless the databases differ.
     const bool needs_no_repair = s.verdict == Verdict::kClean && s.other_db.empty();
@@ -187,23 +177,22 @@ Result<> rank(std::vector<Survivor>& survivors) {
   const std::string unseen = unseen_writes(survivors);
   for (Survivor& s : survivors) {
     const auto other = std::ranges::find(survivors, dirs.at(s.divergence.other), &Survivor::dir);
-    s.loses = other_side(s, *other);
-    if (s.divergence.first == Index(0) || s.divergence.majority) {
-      const std::string more = further_entries(s, reach);
-      if (!more.empty()) s.loses += (s.loses.empty() ? "" : "; ") + more;
-    }
+    std::vector<std::string> losses = {other_side(s, *other)};
+    if (s.divergence.first == Index(0) || s.divergence.majority)
+      losses.push_back(further_entries(s, reach));
     if (!s.other_db.empty())
-      s.loses += (s.loses.empty() ? "" : "; ") + ("data that only the database of " + s.other_db) +
-                 " holds: " + s.db_difference +
-                 " (the members may have been restored from different backups)";
-    if (!unseen.empty()) s.loses += (s.loses.empty() ? "" : "; ") + unseen;
+      losses.push_back("data that only the database of " + s.other_db +
+                       " holds: " + s.db_difference +
+                       " (the members may have been restored from different backups)");
+    losses.push_back(unseen);
+    std::erase(losses, "");
+    s.loses = join_words(losses, "; ");
     if (s.unusable)
       s.loses =
           "an unknown amount of data: run walctl fsck to see what is wrong with this directory";
     if (s.wal_only) s.loses = "an unknown amount of data: this is a WAL without its database";
     if (s.loses.empty()) s.loses = "no entry that is known to be committed";
   }
-  return {};
 }
 
 }  // namespace truss::waltool

@@ -3,16 +3,15 @@
 #include <algorithm>
 
 #include "number.h"
-#include "repair_plan.h"
 #include "truss/apply/offline_apply.h"
 #include "truss/cluster/member_json.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/history_match.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/torn_write.h"
 
 namespace truss::waltool {
 namespace {
@@ -67,7 +66,7 @@ bool is_only_voter(const Evidence& e, Index commit) {
     if (at.index <= founded || (at.index <= commit && !is_rejected_addition(in_effect, at)))
       in_effect.conf_changes.push_back(at);
   }
-  return is_sole_voter(known_members(in_effect));
+  return known_members(in_effect).is_sole_voter();
 }
 
 /// Returns why no entry may be applied to the database, or an empty string.
@@ -138,8 +137,9 @@ TailPlan plan_tail(const Evidence& evidence) {
 Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir) {
   WalTail tail;
   TRUSS_ASSIGN(tail.dir, locate(fs, path, wal_dir));
-  TRUSS_ASSIGN(tail.evidence, gather(fs, tail.dir));
-  Evidence& e = tail.evidence;
+  Directory directory(fs, tail.dir);
+  TRUSS_TRY(directory.read(Depth::kFiles));
+  Evidence& e = tail.evidence = directory.evidence();
   const recovery::Start start = recovery::start_of(e, recovery::Bootstrap::kRecords);
   if (start.received_db) {
     tail.dir.db = join_path(tail.dir.snap, snap::snap_db_file_name(start.snapshot.index));
@@ -153,7 +153,8 @@ Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::st
   tail.plan = plan_tail(e);
   if (tail.plan.entries() == 0 || start.received_db) return tail;
   // Only the revisions reveal a database from another history of a member with the same ID.
-  TRUSS_TRY(examine_db(fs, tail.dir, e));
+  TRUSS_TRY(directory.read(Depth::kDatabase));
+  e = directory.evidence();
   // The doubt remains, because the database of another restored backup looks the same.
   if (awaits_first_commit(fs, tail.dir, e)) e.examination.mismatch.clear();
   tail.plan = plan_tail(e);

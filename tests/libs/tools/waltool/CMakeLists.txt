@@ -6,3 +6,6 @@ truss_test(walctl-mending
   SOURCES corpus.cc migrate_test.cc model_log.cc remember_test.cc repair_test.cc sim_member.cc truth.cc
   LINK waltool disk common_testing test_support tool bolt schema wal raft common)
 target_include_directories(tests-walctl-mending PRIVATE ${PROJECT_SOURCE_DIR}/tests)
+truss_test(walctl-replica SOURCES replica_test.cc LINK waltool replica common_testing test_support)
+truss_test(walctl-belonging SOURCES belonging_test.cc db_history_test.cc
+  LINK walctl_commands waltool common_testing test_support tool bolt schema wal raft common)

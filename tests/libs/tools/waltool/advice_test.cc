@@ -48,6 +48,11 @@ TEST_CASE("advice: no situation splits a cluster, renames a member, or ends with
     INFO(number, advice.text());
     REQUIRE((!next.empty() || !advice.notes.empty()));
     REQUIRE_FALSE(has(advice.text(), "secret"));
+    if (s->finding >= Finding::kRepairable && s->finding <= Finding::kDamagedReplica &&
+        s->finding != Finding::kMissingWal)
+      REQUIRE(advice.action.ends_with("."));
+    if (s->recovers_from_peers && s->ran_truss)
+      REQUIRE(advice.action.starts_with("Start the member"));
     const bool bootstraps = has(next, "restore /") || has(next, "reset-members");
     if (bootstraps || has(next, "--discard-lost")) REQUIRE(s->members.is_single_member());
     if (bootstraps) REQUIRE((has(next, "m1=https://m1:1") && !has(next, "--keep-revisions")));

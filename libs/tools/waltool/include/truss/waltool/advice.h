@@ -57,8 +57,9 @@ struct Situation {
   raft::Index first_lost{};  ///< the first entry that a forced start would give up, or 0
   /// If set, a backup that includes this entry can replace the database without a loss.
   std::optional<raft::Index> oldest_backup{};
-  bool saw_only_wal = false;  ///< the operator has named a WAL without its data directory
-  bool lacks_space = false;   ///< a volume of the member is too full for etcd
+  bool saw_only_wal = false;       ///< the operator has named a WAL without its data directory
+  bool holds_lost_writes = false;  ///< see Evidence::holds_lost_writes()
+  bool lacks_space = false;        ///< a volume of the member is too full for etcd
 
   std::string dir{};      ///< the operator's path
   std::string wal_dir{};  ///< the operator's `--wal-dir`
@@ -83,6 +84,8 @@ struct Advice {
   /// A shell command that is safe to run whatever the other members do. If it is empty, the notes
   /// say how to start the member, or what the operator must decide.
   std::string next{};
+  /// One sentence that names the first thing to do. It is set after every verdict.
+  std::string action{};
 };
 
 /// Returns the steps that get the member running again with the least data loss. Does no I/O.

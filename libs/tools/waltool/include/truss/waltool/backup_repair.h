@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/common/process.h"
 #include "truss/schema/history.h"
 #include "truss/tool/names.h"
 #include "truss/waltool/judge.h"
@@ -38,9 +37,8 @@ struct BackupPlan {
 /// and `judgement` describe the directory as it is.
 /// *Errors:* kCorruption if the backup is corrupt; kFailedPrecondition if it comes from another
 /// cluster or history, is newer than the WAL, or is older than oldest_usable_backup(); I/O.
-Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const DataDir& dir,
-                                      const Evidence& evidence, const Judgement& judgement,
-                                      const std::string& backup);
+Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      const Judgement& judgement, const std::string& backup);
 
 /// Checks that the backup and the WAL lack no data, unless the operator has `accepted` that loss on
 /// a member without other voters. Returns one line for each accepted loss.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -83,7 +84,6 @@ struct Evidence : recovery::StoredFiles {
 
   /// Whether this is a member's WAL whose database and `.snap` files were not seen.
   bool is_wal_only() const { return !has_snap_dir && !has_data_dir && !other_programs; }
-  std::uint64_t bytes() const;
   bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }
   bool member_ends_at(Case row) const { return member && member->cases.back() == row; }
   /// Whether the directory may be the only copy of writes that its cluster has lost. The marker
@@ -91,6 +91,24 @@ struct Evidence : recovery::StoredFiles {
   /// such a directory, and gather() ignores a leader's database that its WAL does not record.
   bool holds_lost_writes() const {
     return !lost_commit.empty() && (!member || member_ends_at(Case::kLostCommit));
+  }
+  bool member_passes(Case row) const {
+    return member && std::ranges::count(member->cases, row) > 0;
+  }
+  /// Whether a file or the member's decision shows that acknowledged entries may be missing.
+  bool is_known_incomplete() const {
+    return lost_data || ends_before_sync || member_passes(Case::kLostEntries) ||
+           member_ends_at(Case::kNoCopy) || member_would(Outcome::kStartsIncomplete);
+  }
+  /// Whether a sole voter refuses the end of its WAL as a torn write, because it has no database.
+  bool is_cut_without_database() const {
+    return member_ends_at(Case::kNoCopy) && !faults.empty() && !db;
+  }
+  /// A crash before the first commit on a restored database looks like a replaced database.
+  bool may_be_newly_restored() const {
+    return member_would(Outcome::kStarts) &&
+           examination.doubt == Examination::Doubt::kNoCommonWrite &&
+           db->meta.consistent_index == founded_through(*this).value();
   }
 };
 
@@ -106,6 +124,15 @@ Result<> check_no_lost_commit(const Evidence& evidence);
 
 /// Reads only the database and the `.snap` files. judge() cannot use the result. *Errors:* I/O.
 Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir);
+
+/// Whether the WAL has an intact entry of another term at the snapshot's index. The snapshot then
+/// came from a leader, and says nothing about the entries of this WAL.
+bool contradicts_entry(const Evidence& e, raft::SnapshotMark snapshot);
+/// Returns the last snapshot record up to `committed` that contradicts an entry, or index 0.
+raft::SnapshotMark overruling_mark(const Evidence& e, raft::Index committed);
+/// Whether corruption that no crash can explain may have destroyed an entry that was acknowledged,
+/// although no file shows that. The entries up to `known` are accounted for.
+bool has_corrupt_end(const Evidence& evidence, raft::Index known);
 
 /// Whether --force-new-cluster has appended this change, which then has no request ID. etcd first
 /// discards the end of its WAL, even if the database has applied it.

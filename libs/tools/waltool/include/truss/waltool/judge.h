@@ -34,19 +34,20 @@ enum class RepairKind : std::uint8_t {
   kGoBack,   ///< take the root of the db that was before the newest
   kRefused,  ///< not without losing what was committed
   kMembers,  ///< only correct the members that the db lists
-  kRecover,  ///< run the recovery procedure of the member, which repair() does not do
+  kRecover,  ///< run the recovery procedure of the member
 };
 struct RepairPlan {
   RepairKind kind = RepairKind::kNone;
   std::uint64_t trim_offset = 0;
-  raft::SnapshotMark base;           ///< the snapshot that the new log begins with
-  bool new_snapshot = false;         ///< no .snap is there for it: it is made from the db
-  raft::Index last;                  ///< last entry kept
-  raft::HardState state;             ///< the hard state of the new log
-  std::vector<IndexRange> given_up;  ///< readable entries beyond what is kept, never committed
-  std::vector<std::string> aside;    ///< useless files of the snap folder: `.snap` files, the db
-  MemberDrift members{};             ///< corrected with any kind of repair
-  bool then_repairs_wal = false;     ///< after kGoBack, the files must be judged and repaired again
+  raft::SnapshotMark base{};           ///< the snapshot that the new log begins with
+  bool new_snapshot = false;           ///< no .snap is there for it: it is made from the db
+  raft::Index last{};                  ///< last entry kept
+  raft::HardState state{};             ///< the hard state of the new log
+  std::vector<IndexRange> given_up{};  ///< readable entries beyond what is kept, never committed
+  std::vector<std::string> aside{};    ///< useless files of the snap folder: `.snap` files, the db
+  MemberDrift members{};               ///< corrected with any kind of repair
+  bool records_loss = false;           ///< see must_record_loss()
+  bool then_repairs_wal = false;  ///< after kGoBack, the files must be judged and repaired again
 };
 
 struct Judgement {
@@ -76,5 +77,9 @@ struct Judgement {
 };
 
 Judgement judge(const Evidence& evidence);
+
+/// Whether the member refuses to start, may have lost acknowledged entries at the end of its WAL,
+/// and has no peer to fetch them from.
+bool is_alone_with_corrupt_end(const Evidence& e, const Judgement& judgement);
 
 }  // namespace truss::waltool

@@ -13,6 +13,10 @@ struct Evidence;
 struct KnownMembers {
   /// Only such a member may become a new cluster without the operator's decision.
   bool is_single_member() const { return has_list && peers.empty(); }
+  /// Whether no other member can have replaced an entry of this one.
+  bool is_sole_voter() const {
+    return has_list && !removed && !self.is_learner && other_voters() == 0;
+  }
   std::size_t other_voters() const;
 
   cluster::Member self{};

@@ -19,9 +19,16 @@ struct AcceptedLosses {
 Result<> check_no_v2_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                           raft::Index base);
 
-/// Returns one line that counts the entries and writes that are lost if the WAL ends at the entry
-/// `kept`. `judgement` describes the files before that repair. *Errors:* I/O.
-Result<std::string> describe_discarded(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                       const Judgement& judgement, raft::Index kept);
+/// Replaces a refusal in `judgement` with a repair that gives up the lost entries, as a sole voter
+/// does with --force-new-cluster or after a torn write. Returns one line that counts those entries,
+/// or an empty string if there is no such repair.
+/// *Errors:* kFailedPrecondition if the member would refuse the forced start too; I/O.
+Result<std::string> plan_discard(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                 bool drop_v2_keys, Judgement& judgement);
+
+/// Checks that a WAL that ends at the entry `kept` lacks no entry that may have been acknowledged,
+/// unless the operator has `accepted` that. Returns a line that describes an accepted loss, or an
+/// empty string. *Errors:* kFailedPrecondition, which names the flag that accepts the loss.
+Result<std::string> check_corrupt_end(const Evidence& evidence, raft::Index kept, bool accepted);
 
 }  // namespace truss::waltool

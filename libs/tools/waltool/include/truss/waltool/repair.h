@@ -9,8 +9,9 @@
 #include "truss/common/process.h"
 #include "truss/snap/v2_store.h"
 #include "truss/tool/names.h"
+#include "truss/tool/unfinished.h"
 #include "truss/wal/wal.h"
-#include "truss/waltool/judge.h"
+#include "truss/waltool/losses.h"
 
 namespace truss::waltool {
 
@@ -38,8 +39,6 @@ class NewLog {
                                const DataDir& dir, const wal::Identity& identity,
                                raft::SnapshotMark base, const raft::ConfState* conf_state,
                                std::uint64_t segment_bytes = wal::Options().segment_bytes);
-  NewLog(NewLog&&) noexcept;
-  ~NewLog();
 
   /// Appends the good entries of the old log in (base, last], which must be without a gap.
   /// \param drop_conf_changes  put empty entries in the place of membership changes
@@ -54,16 +53,20 @@ class NewLog {
   static std::string path_of(const DataDir& dir);
 
  private:
-  struct Impl;
-  explicit NewLog(std::unique_ptr<Impl> impl);
-  std::unique_ptr<Impl> impl_;
+  NewLog(FileSystem& fs, tool::Names& names, const DataDir& dir, raft::SnapshotMark base,
+         std::unique_ptr<wal::Wal> wal)
+      : fs_(fs), names_(names), dir_(dir), base_(base), wal_(std::move(wal)) {}
+
+  FileSystem& fs_;
+  tool::Names& names_;
+  DataDir dir_;
+  raft::SnapshotMark base_;
+  std::unique_ptr<wal::Wal> wal_;
+  tool::Unfinished unfinished_{path_of(dir_)};
 };
 
-/// Reads the entries of `range`, all of which `evidence` shows to be intact.
-/// *Errors:* kCorruption if the WAL has changed since; I/O.
-Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir,
-                                              const Evidence& evidence, IndexRange range);
-/// Streams the same entries. The result refers to the first three arguments.
+/// Streams the entries of `range`, all of which `evidence` shows to be intact. The result refers to
+/// the first three arguments, and fails with kCorruption if the WAL has changed since.
 apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                 IndexRange range);
 /// Writes a `.snap` file at `mark`, with the owner of the db. Returns its conf state.
@@ -75,16 +78,9 @@ Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const 
 /// The first of `path.1`, `path.2` … that is free.
 std::string free_name(FileSystem& fs, const std::string& path);
 
-/// Returns the first unused name among `path.broken`, `path.broken.1`, `path.broken.2` and so on.
-std::string broken_name(FileSystem& fs, const std::string& path);
-/// Renames a file of the member to broken_name(), and returns the new path.
+/// Renames a file of the member to `path.broken` or `path.broken.N`, and returns the new path.
 /// *Errors:* I/O. *Durability:* none before a sync of the file's directory.
 Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::string& path);
-
-/// Copies the WAL and the database to names with `.broken`, and returns the paths of the copies.
-/// *Errors:* kUnavailable if a member holds the WAL; I/O. *Durability:* the copies are on disk.
-Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,
-                                                const DataDir& dir);
 
 /// What repair() does or would do, a line each.
 std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& evidence,
@@ -93,12 +89,14 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
 /// Makes the checks with which repair() begins. *Errors:* kFailedPrecondition.
 Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgement& judgement);
 
-/// Mends a log as its verdict allows: cuts the damaged end off, or writes a new log of what is
-/// good. The old segments stay, under other names. Returns what was done.
+/// Carries out `judgement.repair`, and returns the steps. Every replaced file is kept under another
+/// name. After RepairKind::kRecover, or with `then_repairs_wal`, the caller must judge the files
+/// again. `accepted` applies to RepairKind::kRecover.
 /// *Errors:* kFailedPrecondition if the plan refuses; kUnavailable if a member holds the log; I/O.
 /// *Durability:* everything is on disk when it returns; a crash leaves the old log or the new one.
 Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Process& process,
                                         const DataDir& dir, const Evidence& evidence,
-                                        const Judgement& judgement);
+                                        const Judgement& judgement,
+                                        const AcceptedLosses& accepted = {});
 
 }  // namespace truss::waltool

@@ -21,14 +21,16 @@ struct Survivor {
   raft::Index usable_last;  ///< last entry that it holds, by log or db, with all before it
   raft::Index commit;       ///< highest index that it knows to be committed
   std::uint64_t consistent_index = 0;
+  /// The revision of the database, or 0. Directory::served_revision() adds what the WAL has.
   std::int64_t revision = 0;
   MemberIds members;        ///< as its db has them, else its newest .snap
   Divergence divergence{};  ///< as compare_histories() has it
   std::string loses{};      ///< filled by rank()
   /// Its files don't belong together, or its db is damaged beyond repair.
   bool unusable = false;
+  bool may_be_newly_restored = false;  ///< see Evidence::may_be_newly_restored()
   bool db_whole = false;
-  bool db_read = false;   ///< `consistent_index` and `revision` are known
+  bool db_read = false;   ///< `consistent_index` is known
   bool wal_only = false;  ///< see Evidence::is_wal_only()
   bool founded = false;   ///< from a snapshot, as far as the log goes back
   /// By compare_dbs(): the directory of one whose db holds something else, and how.
@@ -50,8 +52,7 @@ Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
 
 /// Sorts the best to the front: where logs differ, who has what a majority committed; then raft's
 /// own rule, last term, then last index; then a directory that needs no repair; then what the db
-/// has applied. Fills `loses`. *Errors:* kInvalidArgument if they are of several clusters, or one
-/// member comes twice.
-Result<> rank(std::vector<Survivor>& survivors);
+/// has applied. Fills `loses`. Invariant: they are different members of one cluster.
+void rank(std::vector<Survivor>& survivors);
 
 }  // namespace truss::waltool

@@ -1,4 +1,4 @@
-#include "../../libs/replica/sim_counter.h"
+#include "../../replica/sim_counter.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/situation.h"

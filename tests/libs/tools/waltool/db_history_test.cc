@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "../../../cmd/walctl/walctl.h"
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
@@ -9,7 +10,6 @@
 #include "truss/test_support/artefacts.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/waltool/judge.h"
-#include "walctl.h"
 
 using namespace truss;
 
@@ -89,7 +89,7 @@ TEST_CASE("fsck: does not promise a repair that would leave revisions missing") 
   REQUIRE(member.files.open(segment, {.write = true}).value()->pwrite("corrupt", 30 << 20));
   const std::string report = walctl_test::run({"fsck", member.temp / "m"}).out;
   CAPTURE(report);
-  CHECK(report.starts_with("UNKNOWN"));
+  CHECK(report.find("\nUNKNOWN") != std::string::npos);
   CHECK(report.find("already lacks stay missing") != std::string::npos);
   CHECK(report.find("next: boltctl salvage") != std::string::npos);
   CHECK(walctl_test::run({"repair", member.temp / "m"}).code != 0);

@@ -6,9 +6,9 @@
 #include <map>
 #include <sstream>
 
-#include "../../libs/cli/shared_export.h"
-#include "../../libs/tools/waltool/sim_names.h"
+#include "../../cli/shared_export.h"
 #include "commands.h"
+#include "sim_names.h"
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/coding.h"

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "truss/waltool/evidence.h"
+
+namespace truss::waltool {
+
+/// How much of a directory has been read. Each depth includes the previous ones.
+enum class Depth : std::uint8_t {
+  kNothing,
+  kFiles,     ///< the WAL, the `.snap` files and the summary of the database; see gather()
+  kDatabase,  ///< every page and record, compared with the WAL; see examine_db()
+  kStart,     ///< the decision of the member's recovery table, which judge() needs to be exact
+};
+
+/// The description of a data directory. It reads each part once, and only when it is asked to. It
+/// takes no lock, and never writes to the directory. Thread: one that may block.
+class Directory {
+ public:
+  struct Progress {
+    std::function<void(std::uint64_t)> wal_bytes{};
+    std::function<void(double)> database_share{};
+  };
+
+  Directory(FileSystem& fs, DataDir paths) : fs_(&fs), paths_(std::move(paths)) {}
+
+  /// Extends evidence() to `depth`. *Errors:* those of gather() and examine_db().
+  Result<> read(Depth depth, const Progress& progress);
+  Result<> read(Depth depth) { return read(depth, {}); }
+  const DataDir& paths() const { return paths_; }
+  /// Invariant: read() has succeeded.
+  const Evidence& evidence() const;
+
+  /// Returns the evidence for a command that does not make the member's repairs. It has the
+  /// member's decision only if that is a plain start, so the command accepts whatever is CLEAN.
+  /// *Errors:* kFailedPrecondition for the directory of a replica; those of read().
+  Result<Evidence> evidence_for_edit();
+
+  /// Returns the revision that the member would serve as the only voter, which includes the writes
+  /// that are only in the WAL. If there are such writes, it applies them to a copy of the database
+  /// in the temporary directory `scratch`, which must not exist.
+  /// *Errors:* kCorruption without a usable database; kUnavailable if the database changes; I/O.
+  Result<std::int64_t> served_revision(const std::string& scratch);
+
+ private:
+  FileSystem* fs_;
+  DataDir paths_;
+  Depth depth_ = Depth::kNothing;
+  Evidence evidence_{};
+};
+
+}  // namespace truss::waltool
