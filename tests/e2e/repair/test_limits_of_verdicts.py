@@ -71,7 +71,8 @@ def test_a_full_volume_is_reported(lab, volume, lacks):
     assert "too full" not in walctl("fsck", *flags, member.data).out
     disk.fill() if lacks == "space" else disk.fill_inodes()
     fsck = walctl("fsck", *flags, member.data)
-    assert f"the volume of {disk.path}" in fsck.lines[2] and lacks in fsck.lines[2] and "remove other files" in fsck.out
+    assert f"the volume of {disk.path}" in fsck.lines[3] and lacks in fsck.lines[3] and "remove other files" in fsck.out
+    assert fsck.lines[0].startswith("Free some space")
     assert "starts" not in [row["does"] for row in walctl("info", "-o", "json", *flags, member.data).json["releases"]]
     if (volume, lacks) == ("data", "space"):
         member.kind = TRUSS
