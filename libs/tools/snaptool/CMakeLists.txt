@@ -18,6 +18,8 @@ truss_library(snaptool
     src/cut.cc
     src/scratch_database.cc
     src/key_source.cc
+    src/newest_records.cc
+    src/file_keys.cc
     src/diff.cc
     src/lease_origin.cc
     src/undelete.cc
@@ -29,4 +31,4 @@ truss_library(snaptool
     src/object_plan.cc
     src/namespaces.cc
   PUBLIC common raft cluster bolt schema snap client tool
-  PRIVATE wal mvcc proto display recovery absl::strings absl::btree absl::flat_hash_map absl::flat_hash_set)
+  PRIVATE wal mvcc proto display recovery absl::strings absl::flat_hash_map absl::flat_hash_set)

@@ -4,6 +4,7 @@
 #include <absl/container/flat_hash_set.h>
 
 #include <algorithm>
+#include <array>
 
 #include "bucket_scan.h"
 #include "truss/schema/auth.h"
@@ -23,9 +24,11 @@ using LeaseIds = absl::flat_hash_set<std::int64_t>;
 class RecordCheck {
  public:
   /// \param compacted  the revision of the last compaction, if it is known
-  RecordCheck(std::optional<std::int64_t> compacted, const ContentReport& report)
+  RecordCheck(std::optional<std::int64_t> compacted, const LeaseIds& leases,
+              const ContentReport& report)
       : compacted_(compacted.value_or(INT64_MAX)),
         covered_(std::max<std::int64_t>(compacted_, 1)),
+        leases_(leases),
         report_(report) {}
 
   /// Errors: kCorruption if the order of the records is lost.
@@ -58,38 +61,46 @@ class RecordCheck {
   std::optional<RecordCounts> counts() const {
     if (skipped_record_) return std::nullopt;
     RecordCounts out = counts_;
-    out.keys = keys_.size();
-    for (const auto& [key, newest] : keys_) out.live_keys += newest.live ? 1 : 0;
+    for (const Shard& shard : shards_) {
+      out.keys += shard.live.size() + shard.deleted.size();
+      out.live_keys += shard.live.size();
+    }
     return out;
   }
 
-  /// Reports the live keys whose lease is not in `leases`. Call it after the last record.
-  Result<> check_leases(bolt::Tx& tx, const LeaseIds& leases) {
-    absl::erase_if(keys_, [&](const auto& key) {
-      return !key.second.live || key.second.lease == 0 || leases.contains(key.second.lease);
-    });
-    if (keys_.empty()) return {};
+  /// Reports the live keys whose lease is missing. Call it after the last record.
+  Result<> check_leases(bolt::Tx& tx) {
+    if (missing_leases_.empty()) return {};
     // The index has only fingerprints, so the names need a second scan.
     return scan_bucket(tx, BucketId::kKey, [&](ByteView, ByteView value) -> Result<> {
       const auto kv = decode_key_value(value);
-      const auto found = kv ? keys_.find(fingerprint(kv->key)) : keys_.end();
-      if (found == keys_.end()) return {};
+      const auto found = kv ? missing_leases_.find(fingerprint(kv->key)) : missing_leases_.end();
+      if (found == missing_leases_.end()) return {};
       report_({FaultKind::kMissingLease, "key",
                "the key " + truss::quoted(kv->key) + ", written at revision " +
                    std::to_string(found->second.mod) + ", is attached to lease " +
                    std::to_string(found->second.lease) + ", which is missing from the lease bucket",
                std::string(kv->key)});
-      keys_.erase(found);
+      missing_leases_.erase(found);
       return {};
     });
   }
 
  private:
-  /// The newest record of a key.
+  /// The newest record of a live key.
   struct KeyState {
-    std::int64_t create = 0, version = 0, lease = 0, mod = 0;
-    bool live = false;
+    std::int64_t create = 0, version = 0;
   };
+  struct MissingLease {
+    std::int64_t lease = 0, mod = 0;
+  };
+  /// A hash table briefly needs half as much memory again when it grows, so the index has many.
+  struct Shard {
+    absl::flat_hash_map<Fingerprint, KeyState, FingerprintHash> live;
+    absl::flat_hash_set<Fingerprint, FingerprintHash> deleted;
+  };
+
+  Shard& shard_of(const Fingerprint& key) { return shards_[key.high % shards_.size()]; }
 
   static std::string text_of(Revision revision) {
     return std::to_string(revision.main) + "." + std::to_string(revision.sub);
@@ -127,17 +138,22 @@ class RecordCheck {
   }
 
   void add_tombstone(const KeyValueView& kv) {
-    KeyState& newest = keys_[fingerprint(kv.key)];
-    if (!newest.live && at_.main > compacted_)
+    const Fingerprint key = fingerprint(kv.key);
+    Shard& shard = shard_of(key);
+    if (shard.live.erase(key) == 0 && at_.main > compacted_)
       say(FaultKind::kMissingVersion, "the record deletes a key that does not exist");
-    newest = {};
+    shard.deleted.insert(key);
+    missing_leases_.erase(key);
   }
 
   void add_put(const KeyValueView& kv) {
     check_numbers(kv);
-    const auto [it, is_new] = keys_.try_emplace(fingerprint(kv.key));
+    const Fingerprint key = fingerprint(kv.key);
+    Shard& shard = shard_of(key);
+    const auto [it, was_absent] = shard.live.try_emplace(key);
+    const bool was_deleted = was_absent && shard.deleted.erase(key) > 0;
     KeyState& newest = it->second;
-    if (newest.live) {
+    if (!was_absent) {
       if (kv.version < 1 || kv.version - 1 != newest.version ||
           kv.create_revision != newest.create) {
         say(FaultKind::kMissingVersion,
@@ -146,11 +162,16 @@ class RecordCheck {
                 std::to_string(newest.version) + " with create_revision " +
                 std::to_string(newest.create));
       }
-    } else if (kv.version != 1 && (!is_new || at_.main > compacted_)) {
+    } else if (kv.version != 1 && (was_deleted || at_.main > compacted_)) {
       say(FaultKind::kMissingVersion, "the record has version " + std::to_string(kv.version) +
                                           ", but the key did not exist before");
     }
-    newest = {kv.create_revision, kv.version, kv.lease, at_.main, true};
+    newest = {kv.create_revision, kv.version};
+    if (kv.lease == 0 || leases_.contains(kv.lease)) {
+      missing_leases_.erase(key);
+    } else {
+      missing_leases_[key] = {kv.lease, at_.main};
+    }
   }
 
   void check_numbers(const KeyValueView& kv) {
@@ -168,12 +189,14 @@ class RecordCheck {
 
   const std::int64_t compacted_;
   std::int64_t covered_;  ///< Every revision up to this one is compacted, seen or reported.
+  const LeaseIds& leases_;
   const ContentReport& report_;
   Revision at_{-1, 0};  ///< the revision of the current record
   bool skipped_record_ = false;
   RecordCounts counts_;
   std::string encoded_;
-  absl::flat_hash_map<Fingerprint, KeyState, FingerprintHash> keys_;
+  std::array<Shard, 64> shards_;
+  absl::flat_hash_map<Fingerprint, MissingLease, FingerprintHash> missing_leases_;
 };
 
 class ContentCheck {
@@ -277,7 +300,7 @@ class ContentCheck {
   Result<> check_records() {
     // The kernel maps 64 KiB around each page, so this keeps at most 32 MiB resident.
     constexpr std::uint64_t kBytesBetweenDrops = 2 << 20;
-    RecordCheck records(out_.compact_revision, report_);
+    RecordCheck records(out_.compact_revision, lease_ids_, report_);
     std::uint64_t bytes = 0;
     TRUSS_TRY(scan_bucket(tx_, BucketId::kKey, [&](ByteView key, ByteView value) {
       if ((bytes += key.size() + value.size()) >= kBytesBetweenDrops) {
@@ -288,7 +311,7 @@ class ContentCheck {
     }));
     if (out_.revision) out_.counts = records.counts();
     // An unreadable lease or a later unreadable record would make a lease look missing.
-    return out_.counts && out_.leases ? records.check_leases(tx_, lease_ids_) : Result<>();
+    return out_.counts && out_.leases ? records.check_leases(tx_) : Result<>();
   }
 
   bolt::Tx& tx_;

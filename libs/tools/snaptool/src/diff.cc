@@ -1,15 +1,17 @@
 #include "truss/snaptool/diff.h"
 
-#include "key_window.h"
+#include <bit>
+#include <vector>
+
+#include "file_keys.h"
 #include "revision_of.h"
-#include "truss/schema/buckets.h"
+#include "truss/schema/fingerprint.h"
 #include "truss/snaptool/records.h"
 
 namespace truss::snaptool {
 namespace {
 
 using schema::KeyValueView;
-using schema::Revision;
 
 /// Shows what differs between two states of a key, and counts it.
 class Judge {
@@ -100,10 +102,54 @@ class RecordStream {
   std::optional<Record> record_;
 };
 
-/// Where a key stands in both files; sub < 0: dead or absent.
-struct Sides {
-  Revision a{0, -1};
-  Revision b{0, -1};
+/// Compares two sources key by key, and returns whether `a` has any key.
+Result<bool> compare_sources(KeySource& a, KeySource& b, Judge& judge, const Progress& progress) {
+  Mileage mileage(progress, 0);
+  TRUSS_ASSIGN(auto left, a.next());
+  TRUSS_ASSIGN(auto right, b.next());
+  const bool a_has_keys = left.has_value();
+  while (left || right) {
+    const bool take_left = left && (!right || left->key <= right->key);
+    const bool take_right = right && (!left || right->key <= left->key);
+    if (take_left && take_right) {
+      TRUSS_TRY(judge.both(*left, *right));
+    } else if (take_left) {
+      TRUSS_TRY(judge.only_a(*left));
+    } else {
+      TRUSS_TRY(judge.only_b(*right));
+    }
+    if (take_left) {
+      mileage.add(left->key.size() + left->value.size());
+      TRUSS_ASSIGN(left, a.next());
+    }
+    if (take_right) {
+      mileage.add(right->key.size() + right->value.size());
+      TRUSS_ASSIGN(right, b.next());
+    }
+  }
+  return a_has_keys;
+}
+
+/// A set of keys that may also contain a few keys that were never inserted (a Bloom filter).
+class ApproximateKeySet {
+ public:
+  /// Takes one bit for every 16 to 32 bytes of the files whose keys it may receive.
+  explicit ApproximateKeySet(std::uint64_t file_bytes) : bits_(std::bit_ceil(file_bytes / 32)) {}
+
+  bool empty() const { return empty_; }
+  bool contains(ByteView key) const { return bits_[position(key)]; }
+  void insert(ByteView key) {
+    bits_[position(key)] = true;
+    empty_ = false;
+  }
+
+ private:
+  std::size_t position(ByteView key) const {
+    return schema::fingerprint(key).low & (bits_.size() - 1);
+  }
+
+  std::vector<bool> bits_;
+  bool empty_ = true;
 };
 
 class FileDiff {
@@ -114,19 +160,25 @@ class FileDiff {
         b_(b),
         keys_a_(std::move(keys_a)),
         keys_b_(std::move(keys_b)),
-        window_(options.range, options.budget_bytes),
+        range_(options.range),
+        suspects_(a.file_bytes() + b.file_bytes()),
         progress_(options.progress),
         judge_(judge) {}
 
   Result<> run() {
-    do {
-      TRUSS_TRY(collect_suspects());
-      if (window_.map().empty()) continue;
-      Mileage mileage = new_walk();
-      TRUSS_TRY(locate(a_, judge_.counts.revision_a, &Sides::a, mileage));
-      TRUSS_TRY(locate(b_, judge_.counts.revision_b, &Sides::b, mileage));
-      TRUSS_TRY(show());
-    } while (window_.advance());
+    TRUSS_TRY(collect_suspects());
+    if (suspects_.empty()) return {};
+    Mileage mileage = new_walk();
+    // A key that is selected by chance has the same state in both files, so it is not reported.
+    const KeyFilter select = [&](const Record& record, ByteView key) {
+      mileage.add(record.key.size() + record.value.size());
+      return suspects_.contains(key) && range_.contains(key);
+    };
+    TRUSS_ASSIGN(const auto a,
+                 selected_file_keys(a_, select, judge_.counts.revision_a, Fields::kAll));
+    TRUSS_ASSIGN(const auto b,
+                 selected_file_keys(b_, select, judge_.counts.revision_b, Fields::kAll));
+    TRUSS_TRY(compare_sources(*a, *b, judge_, {}));
     return {};
   }
 
@@ -157,43 +209,7 @@ class FileDiff {
   Result<> suspect(const Record& record) {
     if (record.value.empty()) return {};
     TRUSS_ASSIGN(const auto kv, decode(record));
-    if (window_.contains(kv.key)) window_.set(kv.key, {});
-    return {};
-  }
-
-  Result<> locate(DbFile& file, std::int64_t last, Revision Sides::*side, Mileage& mileage) {
-    return for_each_record(file.tx(), {}, [&](const Record& r) -> Result<bool> {
-      if (r.revision.main > last) return false;
-      mileage.add(r.key.size() + r.value.size());
-      if (r.value.empty()) return true;
-      TRUSS_ASSIGN(const auto kv, decode(r));
-      if (Sides* sides = window_.find(kv.key)) {
-        sides->*side = r.tombstone ? Revision{0, -1} : r.revision;
-      }
-      return true;
-    });
-  }
-
-  Result<> show() {
-    MemorySparer memory_a(a_.tx()), memory_b(b_.tx());
-    for (const auto& [key, sides] : window_.map()) {
-      KeyValueView a, b;
-      if (sides.a.sub >= 0) {
-        TRUSS_ASSIGN(a, record_at(keys_a_, sides.a));
-        memory_a.jumped(a.value.size());
-      }
-      if (sides.b.sub >= 0) {
-        TRUSS_ASSIGN(b, record_at(keys_b_, sides.b));
-        memory_b.jumped(b.value.size());
-      }
-      if (sides.a.sub >= 0 && sides.b.sub >= 0) {
-        TRUSS_TRY(judge_.both(a, b));
-      } else if (sides.a.sub >= 0) {
-        TRUSS_TRY(judge_.only_a(a));
-      } else if (sides.b.sub >= 0) {
-        TRUSS_TRY(judge_.only_b(b));
-      }
-    }
+    if (range_.contains(kv.key)) suspects_.insert(kv.key);
     return {};
   }
 
@@ -201,7 +217,8 @@ class FileDiff {
   DbFile& b_;
   bolt::Bucket keys_a_;
   bolt::Bucket keys_b_;
-  KeyWindow<Sides> window_;
+  const KeySet& range_;
+  ApproximateKeySet suspects_;
   const Progress& progress_;
   Judge& judge_;
 };
@@ -224,29 +241,7 @@ Result<DiffCounts> diff_sources(KeySource& a, KeySource& b, bool touched, const 
   Judge judge(touched, sink);
   judge.counts.revision_a = a.revision();
   judge.counts.revision_b = b.revision();
-  Mileage mileage(progress, 0);
-  TRUSS_ASSIGN(auto left, a.next());
-  TRUSS_ASSIGN(auto right, b.next());
-  judge.counts.a_has_keys = left.has_value();
-  while (left || right) {
-    const bool take_left = left && (!right || left->key <= right->key);
-    const bool take_right = right && (!left || right->key <= left->key);
-    if (take_left && take_right) {
-      TRUSS_TRY(judge.both(*left, *right));
-    } else if (take_left) {
-      TRUSS_TRY(judge.only_a(*left));
-    } else {
-      TRUSS_TRY(judge.only_b(*right));
-    }
-    if (take_left) {
-      mileage.add(left->key.size() + left->value.size());
-      TRUSS_ASSIGN(left, a.next());
-    }
-    if (take_right) {
-      mileage.add(right->key.size() + right->value.size());
-      TRUSS_ASSIGN(right, b.next());
-    }
-  }
+  TRUSS_ASSIGN(judge.counts.a_has_keys, compare_sources(a, b, judge, progress));
   return judge.counts;
 }
 

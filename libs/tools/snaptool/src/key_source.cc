@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "key_window.h"
 #include "revision_of.h"
+#include "truss/common/message.h"
 #include "truss/common/prefix_end.h"
 #include "truss/proto/rpc.pb.h"
 #include "truss/schema/buckets.h"
@@ -13,65 +13,17 @@
 namespace truss::snaptool {
 namespace {
 
-/// The newest record of a key, without its value.
-struct KeyState {
-  schema::Revision revision;
-  std::int64_t create_revision = 0;
-  std::int64_t version = 0;
-  std::int64_t lease = 0;
+/// The fields of a RangeResponse that LiveKeys needs, as views into the message.
+struct RangePage {
+  std::int64_t revision = 0;
+  std::vector<ByteView> kvs;
+  bool more = false;
 };
 
-class FileKeys final : public KeySource {
- public:
-  FileKeys(DbFile& file, bolt::Bucket keys, KeySet range, std::int64_t revision,
-           std::uint64_t budget_bytes, Fields fields)
-      : file_(file),
-        keys_(std::move(keys)),
-        window_(std::move(range), budget_bytes),
-        revision_(revision),
-        fields_(fields),
-        memory_(file.tx()) {}
-
-  Result<> fill() {
-    TRUSS_TRY(for_each_record(file_.tx(), {}, [&](const Record& r) -> Result<bool> {
-      if (r.revision.main > revision_) return false;
-      if (r.value.empty()) return true;
-      TRUSS_ASSIGN(const auto kv, decode(r));
-      if (!window_.contains(kv.key)) return true;
-      r.tombstone ? window_.erase(kv.key)
-                  : window_.set(kv.key, {r.revision, kv.create_revision, kv.version, kv.lease});
-      return true;
-    }));
-    at_ = window_.map().begin();
-    return {};
-  }
-
-  Result<std::optional<schema::KeyValueView>> next() override {
-    while (at_ == window_.map().end()) {
-      if (!window_.advance()) {
-        at_ = window_.map().end();
-        return std::nullopt;
-      }
-      TRUSS_TRY(fill());
-    }
-    const auto& [key, state] = *at_++;
-    if (fields_ == Fields::kNoValues)
-      return schema::KeyValueView{
-          key, state.create_revision, state.revision.main, state.version, {}, state.lease};
-    TRUSS_ASSIGN(const auto kv, record_at(keys_, state.revision));
-    memory_.jumped(kv.key.size() + kv.value.size());
-    return kv;
-  }
-  std::int64_t revision() const override { return revision_; }
-
- private:
-  DbFile& file_;
-  bolt::Bucket keys_;
-  KeyWindow<KeyState> window_;
-  std::int64_t revision_;
-  Fields fields_;
-  KeyWindow<KeyState>::Map::const_iterator at_;
-  MemorySparer memory_;
+constexpr auto kRangePageLayout = [](auto& page, auto& field) {
+  field(1, page.revision, [](auto& revision, auto& header) { header(3, revision); });
+  field(2, page.kvs);
+  field(3, page.more);
 };
 
 class LiveKeys final : public KeySource {
@@ -83,6 +35,9 @@ class LiveKeys final : public KeySource {
         fields_(fields) {}
 
   Result<> fetch() {
+    kvs_.clear();
+    at_ = 0;
+    message_ = {};
     auto page = read_page();
     // Large values that follow small ones can make a page too large or too slow.
     while (!page && limit_ > 1 &&
@@ -91,15 +46,14 @@ class LiveKeys final : public KeySource {
       limit_ = std::max<std::int64_t>(1, limit_ / 64);
       page = read_page();
     }
-    TRUSS_ASSIGN(const SharedBytes bytes, std::move(page));
-    const std::size_t size = bytes.view().size();
-    if (!page_.ParseFromArray(bytes.view().data(), static_cast<int>(size)))
+    TRUSS_ASSIGN(message_, std::move(page));
+    const auto decoded = decode_proto<RangePage>(message_.view(), kRangePageLayout);
+    if (!decoded || !take(decoded->kvs))
       return fail(Code::kInternal, "the member sent a malformed range response");
-    at_ = 0;
-    if (revision_ == 0) revision_ = page_.header().revision();
-    if (page_.more() && !page_.kvs().empty()) {
-      unread_.back().first = page_.kvs().rbegin()->key() + '\0';
-      fit_limit(size);
+    if (revision_ == 0) revision_ = decoded->revision;
+    if (decoded->more && !kvs_.empty()) {
+      unread_.back().first = std::string(kvs_.back().key) + '\0';
+      fit_limit(message_.view().size());
     } else {
       unread_.pop_back();
     }
@@ -107,17 +61,25 @@ class LiveKeys final : public KeySource {
   }
 
   Result<std::optional<schema::KeyValueView>> next() override {
-    while (at_ == page_.kvs_size()) {
+    while (at_ == kvs_.size()) {
       if (unread_.empty()) return std::nullopt;
       TRUSS_TRY(fetch());
     }
-    const mvccpb::KeyValue& kv = page_.kvs(at_++);
-    return schema::KeyValueView{kv.key(),     kv.create_revision(), kv.mod_revision(),
-                                kv.version(), kv.value(),           kv.lease()};
+    return kvs_[at_++];
   }
   std::int64_t revision() const override { return revision_; }
 
  private:
+  /// Returns false if a KeyValue is malformed.
+  bool take(const std::vector<ByteView>& encoded) {
+    for (const ByteView bytes : encoded) {
+      const auto kv = schema::decode_key_value(bytes);
+      if (!kv) return false;
+      kvs_.push_back(*kv);
+    }
+    return true;
+  }
+
   Result<SharedBytes> read_page() const {
     // etcd: an end of one zero byte is beyond the last key; a first key is never empty.
     const KeyRange& range = unread_.back();
@@ -143,8 +105,9 @@ class LiveKeys final : public KeySource {
   std::int64_t revision_;
   Fields fields_;
   std::int64_t limit_ = 64;
-  etcdserverpb::RangeResponse page_;
-  int at_ = 0;
+  SharedBytes message_;
+  std::vector<schema::KeyValueView> kvs_;  ///< views into `message_`
+  std::size_t at_ = 0;
 };
 
 class FilteredKeys final : public KeySource {
@@ -246,16 +209,6 @@ Result<bolt::Bucket> key_bucket(DbFile& file) {
               tool::suggest({"boltctl", "buckets", file.path()}));
 }
 
-Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, KeySet keys, std::int64_t revision,
-                                             std::uint64_t budget_bytes, Fields fields) {
-  TRUSS_ASSIGN(bolt::Bucket bucket, key_bucket(file));
-  TRUSS_ASSIGN(const std::int64_t at, revision_of(file.tx(), revision));
-  auto out = std::make_unique<FileKeys>(file, std::move(bucket), std::move(keys), at, budget_bytes,
-                                        fields);
-  TRUSS_TRY(out->fill());
-  return out;
-}
-
 Result<std::unique_ptr<KeySource>> live_keys(MemberReader member, const KeySet& keys,
                                              std::int64_t revision, Fields fields) {
   auto out = std::make_unique<LiveKeys>(member, keys, revision, fields);
@@ -272,7 +225,7 @@ Result<client::Header> current_header(MemberReader member, const KeySet& keys) {
 
 KeyReader key_reader(DbFile& file) {
   return [&file](const KeySet& keys, std::int64_t revision, Fields fields) {
-    return file_keys(file, keys, revision, kKeyBudgetBytes, fields);
+    return file_keys(file, keys, revision, fields);
   };
 }
 

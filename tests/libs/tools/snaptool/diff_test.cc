@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <map>
 #include <random>
 
@@ -84,7 +85,7 @@ class Shown {
 
 }  // namespace
 
-TEST_CASE("a diff of two files is that of two maps, in key order, however little memory it has") {
+TEST_CASE("a diff of two files is that of two maps, in key order") {
   for (unsigned seed = 0; seed < 12; ++seed) {
     CAPTURE(seed);
     std::mt19937 random(seed);
@@ -102,20 +103,16 @@ TEST_CASE("a diff of two files is that of two maps, in key order, however little
     DbFile b = DbFile::open(posix, dir / "b").value();
     for (const KeyRange& range : {KeyRange{}, prefix_range("k/1"), single_key("k/7")}) {
       const auto wanted = expected(state_of(history_a), state_of(history_b), range);
-      for (const std::uint64_t budget : {200u, 2000u, 1u << 20}) {
-        CAPTURE(budget);
-        Shown by_history, by_key;
-        DiffOptions options;
-        options.range = range;
-        options.budget_bytes = budget;
-        const DiffCounts counts = diff_files(a, b, options, by_history.sink()).value();
-        CHECK(by_history.lines == wanted);
-        CHECK(counts.added + counts.removed + counts.changed == wanted.size());
-        const auto keys_a = file_keys(a, range, 0, budget).value();
-        const auto keys_b = file_keys(b, range, 0, budget).value();
-        CHECK(diff_sources(*keys_a, *keys_b, false, by_key.sink()).has_value());
-        CHECK(by_key.lines == wanted);
-      }
+      Shown by_history, by_key;
+      DiffOptions options;
+      options.range = range;
+      const DiffCounts counts = diff_files(a, b, options, by_history.sink()).value();
+      CHECK(by_history.lines == wanted);
+      CHECK(counts.added + counts.removed + counts.changed == wanted.size());
+      const auto keys_a = file_keys(a, range, 0).value();
+      const auto keys_b = file_keys(b, range, 0).value();
+      CHECK(diff_sources(*keys_a, *keys_b, false, by_key.sink()).has_value());
+      CHECK(by_key.lines == wanted);
     }
     const std::int64_t earlier = 100;
     Shown at_revision;

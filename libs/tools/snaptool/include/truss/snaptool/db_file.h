@@ -29,8 +29,8 @@ Result<std::string> db_path_of(FileSystem& fs, const std::string& path);
 /// True for the db of a member's directory: it never has a SHA-256.
 bool is_members_own(FileSystem& fs, const std::string& path);
 
-/// A snapshot or db file, open for reading only, with one transaction on it. Nothing is written,
-/// and no more than some tens of MB of it are in memory at a time.
+/// A snapshot or db file, open for reading only, with one transaction on it. Nothing is written.
+/// The file is mapped, so the kernel can reclaim the pages that were read.
 /// *Thread:* one.
 class DbFile {
  public:

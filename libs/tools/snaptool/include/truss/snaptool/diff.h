@@ -25,7 +25,6 @@ struct DiffOptions {
   bool touched = false;         ///< show kTouched too
   std::int64_t revision_a = 0;  ///< 0: the newest
   std::int64_t revision_b = 0;
-  std::uint64_t budget_bytes = 64u << 20;  ///< of keys in memory at a time
   /// Told of each walk through the files, from 0 on: bytes of records read, of both files' length.
   Progress progress = {};
 };

@@ -57,14 +57,11 @@ class KeySource {
 /// With kNoValues, a source neither fetches nor returns values.
 enum class Fields : bool { kAll, kNoValues };
 
-inline constexpr std::uint64_t kKeyBudgetBytes = 64U << 20;
-
-/// Keys of a file as of `revision` (0: the newest). A file has its records by revision: it is
-/// walked once for each `budget_bytes` of keys, and no more than these are in memory.
-/// `file` outlives the source. *Errors:* kOutOfRange for a revision that is compacted or future.
-Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, KeySet keys, std::int64_t revision,
-                                             std::uint64_t budget_bytes = kKeyBudgetBytes,
-                                             Fields fields = Fields::kAll);
+/// Returns the keys of a file as of `revision` (0: the newest). The file is walked once, and 32
+/// bytes are kept for each selected key. `file` must outlive the source.
+/// *Errors:* kOutOfRange for a compacted or future revision; kCorruption.
+Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, const KeySet& keys,
+                                             std::int64_t revision, Fields fields = Fields::kAll);
 
 /// A borrowed client, and the kind of read to send to its member.
 struct MemberReader {
