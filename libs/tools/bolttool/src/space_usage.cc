@@ -136,12 +136,16 @@ Rows largest(const Groups& groups, std::uint64_t most, bool by_count, const Name
   return rows;
 }
 
-/// Groups the keys that start with `parent` by their first `depth` path segments.
-WeightsByKey group_by_prefix(const WeightsByKey& keys, ByteView parent, std::uint64_t depth) {
+/// Groups the keys that start with `parent` by their first `depth` path segments. Stops as soon as
+/// there are `limit` groups.
+WeightsByKey group_by_prefix(const WeightsByKey& keys, ByteView parent, std::uint64_t depth,
+                             std::size_t limit = SIZE_MAX) {
   WeightsByKey groups;
   WeightIndex index(groups);
-  for (const auto& [key, weight] : keys)
+  for (const auto& [key, weight] : keys) {
     if (key.starts_with(parent)) index[prefix_of(key, depth)].add(weight);
+    if (groups.size() == limit) break;
+  }
   return groups;
 }
 
@@ -174,8 +178,12 @@ std::optional<WeightsByKey> informative_parts(const WeightsByKey& keys, ByteView
 }
 
 /// Starts with one path segment, and subdivides each prefix that holds most of the bytes.
-WeightsByKey group_by_useful_prefix(const WeightsByKey& keys, std::uint64_t all_bytes) {
+WeightsByKey group_by_useful_prefix(const WeightsByKey& all_keys, std::uint64_t all_bytes) {
   constexpr std::uint64_t kMostDepth = 8;
+  constexpr std::size_t kManyDirectories = 1 << 15;
+  // A directory has the same prefixes as its keys, so a few directories can stand for all keys.
+  const WeightsByKey directories = group_by_prefix(all_keys, "", kMostDepth, kManyDirectories);
+  const WeightsByKey& keys = directories.size() < kManyDirectories ? directories : all_keys;
   WeightsByKey groups = group_by_prefix(keys, "", 1);
   for (std::uint64_t depth = 2; depth <= kMostDepth; ++depth) {
     const auto dominant = std::ranges::find_if(

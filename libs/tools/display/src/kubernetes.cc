@@ -192,7 +192,7 @@ bool may_contain_secret(ByteView bytes) {
          (bytes.starts_with(kProtobufPrefix) && contains(bytes.substr(0, 24), "Secret"));
 }
 
-StoredValue identify(ByteView key, ByteView value) {
+StoredValue identify(ByteView key, ByteView value, SecretSearch search) {
   const auto unframed = unframe(value);
   if (unframed) value = *unframed;
   StoredValue out = is_encrypted(value) ? identify_encrypted(value.substr(kEncryptedPrefix.size()))
@@ -201,7 +201,7 @@ StoredValue identify(ByteView key, ByteView value) {
   const std::string& kind = out.header["kind"].text;
   out.secret = is_secret_key(key) || kind == "Secret" || kind == "SecretList";
   if (out.encoding == StoredValue::Encoding::kEncrypted || is_well_formed(out)) return out;
-  return {.secret = out.secret || may_contain_secret(value)};
+  return {.secret = out.secret || (search == SecretSearch::kYes && may_contain_secret(value))};
 }
 
 /// The message types of a FileDescriptorSet that the user has supplied.

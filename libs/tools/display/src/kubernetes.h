@@ -19,8 +19,12 @@ struct StoredValue {
   bool compressed = false;
 };
 
+/// Whether identify() searches an unrecognized value for signs of a Secret. Only a caller that
+/// never reads `secret` of such a value may skip that search.
+enum class SecretSearch : bool { kNo, kYes };
+
 /// Returns kOther for a value that is malformed or does not come from Kubernetes.
-StoredValue identify(ByteView key, ByteView value);
+StoredValue identify(ByteView key, ByteView value, SecretSearch search = SecretSearch::kYes);
 
 /// Returns whether bytes that were not decoded seem to contain a Secret.
 bool may_contain_secret(ByteView bytes);
