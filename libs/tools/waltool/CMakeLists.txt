@@ -2,7 +2,6 @@ truss_library(waltool
   SOURCES
     src/history_match.cc
     src/backup_history.cc
-    src/changes.cc
     src/data_dir.cc
     src/db_against_log.cc
     src/db_comparison.cc
@@ -35,6 +34,7 @@ truss_library(waltool
     src/wal_tail.cc
     src/write_totals.cc
     src/history/history.cc
+    src/history/keys.cc
     src/history/matching.cc
     src/history/read_history.cc
     src/value_check.cc
@@ -54,5 +54,5 @@ truss_library(waltool
     src/directory.cc
     src/salvage_mark.cc
   PUBLIC display common raft cluster schema snap tool wal apply datadir recovery
-  PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::node_hash_map spdlog::spdlog)
+  PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set spdlog::spdlog)
 target_link_libraries(truss_waltool PRIVATE $<TARGET_NAME_IF_EXISTS:fmt::fmt>)

@@ -1,9 +1,13 @@
 #include "truss/schema/history.h"
 
+#include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
-#include <map>
+#include <set>
 
 #include "bucket_scan.h"
+#include "truss/schema/fingerprint.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/revision.h"
@@ -11,67 +15,73 @@
 namespace truss::schema {
 namespace {
 
-/// The newest record seen so far for a key.
-struct Newest {
-  std::int64_t create_revision = 0;
-  std::int64_t version = 0;
-  bool has_gap = false;
-};
-
-/// Receives the records in revision order, and finds skipped revisions and skipped versions of
-/// keys.
-class HistoryCheck {
+/// Receives the records in revision order, and finds the keys that skip a version.
+class VersionCheck {
  public:
-  explicit HistoryCheck(std::int64_t compacted) : next_(std::max<std::int64_t>(compacted, 1) + 1) {}
-
-  Result<> add(ByteView key, ByteView value) {
-    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(key));
-    TRUSS_ASSIGN(const KeyValueView kv, decode_key_value(value));
-    if (at.revision.main > next_) out_.revisions.push_back({next_, at.revision.main - 1});
-    next_ = std::max(next_, at.revision.main + 1);
-    if (!value.empty()) note(kv, at.tombstone);  // The record of a revision bump is empty.
-    return {};
+  /// Checks that a put's version follows the key's previous version. The first record left by a
+  /// compaction, which is `compacted`, may have any version.
+  void add(const KeyValueView& kv, bool tombstone, bool compacted) {
+    const auto [it, fresh] = keys_.try_emplace(fingerprint(kv.key));
+    Newest& newest = it->second;
+    const bool follows =
+        tombstone || kv.version == 1 || (fresh && compacted) ||
+        (newest.create_revision == kv.create_revision && newest.version + 1 == kv.version);
+    newest = tombstone ? Newest() : Newest{kv.create_revision, kv.version};
+    if (follows || !with_gap_.insert(it->first).second) return;
+    first_names_.emplace(kv.key);
+    if (first_names_.size() > MissingHistory::kMaxKeys)
+      first_names_.erase(std::prev(first_names_.end()));
   }
 
-  MissingHistory finish() {
-    for (const auto& [key, newest] : keys_) {
-      if (!newest.has_gap) continue;
-      ++out_.key_count;
-      if (out_.keys.size() < MissingHistory::kMaxKeys) out_.keys.push_back(key);
-    }
-    out_.last = next_ - 1;
-    return std::move(out_);
+  void report(MissingHistory& out) const {
+    out.keys.assign(first_names_.begin(), first_names_.end());
+    out.key_count = with_gap_.size();
   }
 
  private:
-  /// Checks that a put's version follows the key's previous version. The first record left by a
-  /// compaction may have any version.
-  void note(const KeyValueView& kv, bool tombstone) {
-    const auto [it, fresh] = keys_.try_emplace(std::string(kv.key));
-    Newest& newest = it->second;
-    const bool follows =
-        tombstone || kv.version == 1 || (fresh && kv.mod_revision < base_) ||
-        (newest.create_revision == kv.create_revision && newest.version + 1 == kv.version);
-    newest.has_gap |= !follows;
-    newest.create_revision = tombstone ? 0 : kv.create_revision;
-    newest.version = tombstone ? 0 : kv.version;
-  }
+  /// The newest record seen so far for a key.
+  struct Newest {
+    std::int64_t create_revision = 0;
+    std::int64_t version = 0;
+  };
 
-  std::int64_t next_;  ///< the lowest revision not yet seen
-  /// The first revision after the last compaction. Before it, each key has at most one record.
-  const std::int64_t base_ = next_;
-  std::map<std::string, Newest> keys_;
-  MissingHistory out_;
+  absl::flat_hash_map<Fingerprint, Newest, FingerprintHash> keys_;
+  absl::flat_hash_set<Fingerprint, FingerprintHash> with_gap_;
+  std::set<std::string> first_names_;  ///< of the keys `with_gap_`
 };
+
+/// Finds the skipped revisions, and passes the records to `versions` unless that is null.
+Result<MissingHistory> scan_history(bolt::Tx& tx, VersionCheck* versions) {
+  TRUSS_ASSIGN(const Meta meta, read_meta(tx));
+  const std::int64_t compacted = std::max<std::int64_t>(meta.compacted().value_or(0), 1);
+  MissingHistory out;
+  out.last = compacted;
+  TRUSS_TRY(scan_bucket(tx, BucketId::kKey, [&](ByteView key, ByteView value) -> Result<> {
+    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(key));
+    TRUSS_ASSIGN(const KeyValueView kv, decode_key_value(value));
+    if (at.revision.main - 1 > out.last)
+      out.revisions.push_back({out.last + 1, at.revision.main - 1});
+    out.last = std::max(out.last, at.revision.main);
+    // The record of a revision bump is empty.
+    if (versions != nullptr && !value.empty())
+      versions->add(kv, at.tombstone, kv.mod_revision <= compacted);
+    return {};
+  }));
+  return out;
+}
 
 }  // namespace
 
 Result<MissingHistory> missing_history(bolt::Tx& tx) {
-  TRUSS_ASSIGN(const Meta meta, read_meta(tx));
-  HistoryCheck check(meta.compacted().value_or(0));
-  TRUSS_TRY(scan_bucket(tx, BucketId::kKey,
-                        [&](ByteView key, ByteView value) { return check.add(key, value); }));
-  return check.finish();
+  VersionCheck versions;
+  TRUSS_ASSIGN(MissingHistory out, scan_history(tx, &versions));
+  versions.report(out);
+  return out;
+}
+
+Result<std::vector<RevisionRange>> missing_revisions(bolt::Tx& tx) {
+  TRUSS_ASSIGN(MissingHistory missing, scan_history(tx, nullptr));
+  return std::move(missing.revisions);
 }
 
 Result<> mark_missing_compacted(bolt::Tx& tx, const MissingHistory& missing) {

@@ -1,6 +1,5 @@
 #include "backup_history.h"
 
-#include <absl/container/flat_hash_set.h>
 #include <fmt/format.h>
 
 #include <map>
@@ -23,31 +22,37 @@ namespace {
 constexpr int kMaxCheckedRanges = 16;
 
 /// Returns a key that an unconditional request deleted, and that is live without a later put.
-std::string find_undeleted_key(const history::History& past) {
-  absl::flat_hash_set<const history::Key*> put_later;
-  const auto survives = [&](const history::Key& key) {
-    return !put_later.contains(&key) && past.live(key, past.revision) != nullptr;
+Result<std::string> find_undeleted_key(FileSystem& fs, const DataDir& dir,
+                                       const history::History& past) {
+  const std::size_t count = past.keys.fingerprints.size();
+  std::vector<bool> put_later(count);
+  const auto survives = [&](history::KeyId key) {
+    return !put_later[key] && past.live(key, past.revision) != nullptr;
   };
-  const auto describe = [](const history::Request& request, const history::Key& key) {
-    return fmt::format("it has the key {}, which entry {} deletes", truss::quoted(key.first),
-                       request.index.value());
-  };
+  std::optional<history::KeyNames>
+      names;  // of the keys that survived at the first deletion checked
   int ranges = 0;
   for (auto request = past.requests.rbegin(); request != past.requests.rend(); ++request) {
-    for (const history::Step& step : request->steps)
-      if (step.kind == history::Step::Kind::kPut) put_later.insert(step.key);
+    for (const history::Step& step : request->steps())
+      if (step.kind == history::Step::Kind::kPut) put_later[step.key] = true;
     if (request->may_fail || request->conditional()) continue;
-    for (const history::Step& step : request->steps) {
+    for (const history::Step& step : request->steps()) {
       if (step.kind != history::Step::Kind::kDelete || !step.on_success) continue;
-      if (step.end == nullptr) {
-        if (survives(*step.key)) return describe(*request, *step.key);
-      } else if (++ranges <= kMaxCheckedRanges) {
-        for (const history::Key& key : past.keys)
-          if (step.covers(key.first) && survives(key)) return describe(*request, key);
+      if (step.is_range ? ++ranges > kMaxCheckedRanges : !survives(step.key)) continue;
+      std::vector<history::KeyId> survivors;
+      for (history::KeyId key = 0; key < count; ++key)
+        if (survives(key)) survivors.push_back(key);
+      if (!names) {
+        TRUSS_ASSIGN(names, history::read_names(fs, dir, past.keys, survivors));
+      }
+      for (const history::KeyId key : survivors) {
+        if (!step.covers(past.keys, (*names)[key])) continue;
+        return fmt::format("it has the key {}, which entry {} deletes",
+                           truss::quoted((*names)[key]), request->index.value());
       }
     }
   }
-  return {};
+  return std::string();
 }
 
 /// The last entry that adds or removes each lease, user and role.
@@ -184,7 +189,8 @@ Result<std::vector<schema::RevisionRange>> find_hidden_gaps(
 Result<std::string> find_missing_effect(FileSystem& fs, const DataDir& dir,
                                         const Evidence& evidence, raft::Index after) {
   TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
-  if (std::string key = find_undeleted_key(past); !key.empty()) return key;
+  TRUSS_ASSIGN(const std::string undeleted, find_undeleted_key(fs, dir, past));
+  if (!undeleted.empty()) return undeleted;
   LastMentions log;
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
     log.index = entry.index;

@@ -1,157 +1,102 @@
 #include "db_against_log.h"
 
 #include <algorithm>
-#include <map>
 #include <set>
-#include <span>
 
-#include "changes.h"
+#include "history/matching.h"
 #include "number.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/meta.h"
 #include "truss/waltool/history_match.h"
 
-// Checks that a database belongs to a WAL. Each revision is created by one entry, in log order, so
-// the newest revisions must match the last applied entries. The check has three steps:
-// 1. newest_writes() reads the first record of each recent revision.
-// 2. Alignment matches those records with the changes that the entries request.
-// 3. If the entries may all have failed, contradicting_guard() checks whether that is plausible.
-// The guard of a change is the mod revision that it requires.
+// Checks that a database belongs to a WAL: its newest revisions must match the last applied
+// entries. If those entries may all have failed, contradicting_guard() checks whether that is
+// plausible. The guard of a request is the mod revision that it requires.
 namespace truss::waltool {
 namespace {
 
-/// The number of recent entries and revisions to compare.
-constexpr std::uint64_t kCompared = 256;
+using history::match_newest;
+using history::NewestMatch;
+using history::Requests;
+using history::Step;
 
-/// The most recent revisions in a database.
-struct NewestWrites {
-  std::int64_t revision = 1;
-  std::vector<StoredWrite> writes;  ///< the first write of each consecutive revision, newest first
+/// The guard of a deletion, which holds for every existing key.
+constexpr std::int64_t kAnyRevision = INT64_MIN;
 
-  /// Whether `writes` has every revision. An empty database is at revision 1.
-  bool all() const { return static_cast<std::int64_t>(writes.size()) == revision - 1; }
-};
-
-Result<NewestWrites> newest_writes(const bolt::Bucket& keys, const schema::Meta& meta) {
-  NewestWrites out;
-  out.revision = std::max(out.revision, meta.compacted().value_or(0));
-  TRUSS_ASSIGN(const auto last, keys.cursor().last());
-  if (last) {
-    TRUSS_ASSIGN(const StoredWrite newest, stored_write(*last));
-    out.revision = std::max(out.revision, newest.revision);
-  }
-  for (std::int64_t at = out.revision; at > 1 && out.writes.size() < kCompared; --at) {
-    TRUSS_ASSIGN(auto write, first_write_of(keys, at));
-    if (!write) break;
-    out.writes.push_back(*std::move(write));
-  }
-  return out;
+/// Returns the mod revision that the request's first key needs for a write, with 0 for an absent
+/// key. Only the deletion of one key and a transaction like Kubernetes' have such a guard.
+std::optional<std::int64_t> guard_of(const history::Request& request) {
+  using enum mvcc::CompareTarget;
+  if (!request.unhindered || request.steps().empty()) return std::nullopt;
+  const Step& first = request.steps().front();
+  if (first.is_range || !first.on_success) return std::nullopt;
+  if (first.kind == Step::Kind::kDelete) return kAnyRevision;
+  if (!request.conditional()) return std::nullopt;
+  const Step& second = request.steps()[1];
+  if (second.kind != Step::Kind::kPut || !second.on_success) return std::nullopt;
+  const bool absent =
+      first.number == 0 && (first.requires_equal(kVersion) || first.requires_equal(kCreate));
+  return absent || first.requires_equal(kMod) ? std::optional(first.number) : std::nullopt;
 }
 
-/// Walks the WAL changes from newest to oldest and tracks every way in which they could have
-/// produced the database's newest writes.
-struct Alignment {
-  /// \param any_end  allow the database to end at any of the changes, not only at the last one
-  Alignment(std::span<const LoggedChange> changes, const NewestWrites& db, bool any_end) {
-    const std::size_t count = db.writes.size();
-    std::vector<std::size_t> next;
-    for (auto change = changes.rbegin(); change != changes.rend() && !made.empty(); ++change) {
-      if (made.back() == count && !db.all()) return;  // older revisions were not read
-      if (any_end && change->discarded) continue;     // It would match the end of any database.
-      next.clear();
-      for (const std::size_t n : made) {
-        // The change may have created no revision, which leaves the count unchanged.
-        const bool idle = !change->must_create_revision || (any_end && n == 0);
-        if (idle && (next.empty() || next.back() != n)) next.push_back(n);
-        if (n < count && change->may_have_made(db.writes[n])) next.push_back(n + 1);
-      }
-      made.swap(next);
-      stuck_at = change->index;
-    }
-  }
-  std::size_t most() const { return made.empty() ? 0 : made.back(); }
-  std::string lacking_write() const {
-    return "the database has applied entry " + number(stuck_at) +
-           " but does not contain the value that the entry wrote";
-  }
-
-  /// The possible numbers of matched writes, in ascending order. Empty if no alignment exists.
-  std::vector<std::size_t> made = {0};
-  raft::Index stuck_at{};  ///< if `made` is empty, the entry that could not be matched
-};
-
-/// If none of the changes created a revision, each of them saw the keys as the database has them
+/// If none of the requests created a revision, each of them saw the keys as the database has them
 /// now. Returns a transaction that contradicts this, or null. A transaction contradicts it if its
 /// guard holds for the current keys, or if the transactions expect many different revisions: a
 /// client may use a stale revision once, but it then reads the key again and succeeds.
-Result<const LoggedChange*> contradicting_guard(const bolt::Bucket& keys,
-                                                std::span<const LoggedChange> changes) {
+const history::Request* contradicting_guard(const history::History& past, Requests requests) {
   constexpr std::size_t kManyVersions = 3;
   std::set<std::int64_t> expected;
-  std::map<std::string, std::int64_t> changed_at;
-  for (const LoggedChange& change : changes) {
-    if (!change.guard) continue;
-    changed_at[change.guard->key] = 0;
-    if (change.guard->revision > 0) expected.insert(change.guard->revision);
-    if (expected.size() >= kManyVersions) return &change;
+  const history::Request* satisfied = nullptr;
+  for (const history::Request& request : requests) {
+    const auto guard = guard_of(request);
+    if (!guard) continue;
+    if (*guard > 0) expected.insert(*guard);
+    if (expected.size() >= kManyVersions) return &request;
+    const history::Record* now = past.live(request.steps().front().key, past.revision);
+    const bool holds =
+        now == nullptr ? *guard == 0 : *guard == kAnyRevision || *guard == now->revision;
+    if (holds && satisfied == nullptr) satisfied = &request;
   }
-  if (changed_at.empty()) return nullptr;
-  bolt::Cursor cursor = keys.cursor();
-  TRUSS_ASSIGN(auto record, cursor.first());
-  while (record) {
-    TRUSS_ASSIGN(const StoredWrite write, stored_write(*record));
-    if (const auto at = changed_at.find(write.key); at != changed_at.end())
-      at->second = write.tombstone ? 0 : write.revision;
-    TRUSS_ASSIGN(record, cursor.next());
-  }
-  for (const LoggedChange& change : changes) {
-    if (change.guard && change.guard->holds(changed_at[change.guard->key])) return &change;
-  }
-  return nullptr;
+  return satisfied;
+}
+
+std::string lacking_write(const NewestMatch& match) {
+  return "the database has applied entry " + number(match.lacking->index) +
+         " but does not contain the value that the entry wrote";
+}
+
+/// Returns those of `requests` that are in the entries (after, through].
+Requests between(Requests requests, raft::Index after, raft::Index through) {
+  const auto end = std::ranges::upper_bound(requests, through, {}, &history::Request::index);
+  return {std::ranges::upper_bound(requests.begin(), end, after, {}, &history::Request::index),
+          end};
 }
 
 struct LogComparison {
-  FileSystem& fs;
-  const DataDir& dir;
+  const history::History& past;
   const Evidence& evidence;
-  bolt::Tx& tx;
-  const bolt::Bucket& keys;
-  const NewestWrites& db;
-  const raft::Index applied;
+  const raft::Index applied = past.applied;
 
-  Result<DbComparison> run() const {
-    // Entries up to `superseded` were replaced by a leader's snapshot, and may never have been
-    // committed. founded_through() is the last bootstrap entry of a restored cluster, and otherwise
-    // 0.
-    const raft::Index superseded = superseded_through(evidence);
+  DbComparison run() const {
     if (applied <= founded_through(evidence)) return as_restored();
-    if (applied <= superseded) return DbComparison();
-    const raft::Index near(applied.value() - std::min(applied.value(), kCompared));
-    TRUSS_ASSIGN(LoggedChanges log,
-                 read_changes(fs, dir, tx, applied, std::max(superseded, near), applied));
-    if (log.through != applied) return past_corruption(std::max(superseded, near));
-    // If the recent entries explain no revision, and the WAL has older entries, read all of them.
-    const bool more = log.after > superseded && log.after >= evidence.entries.first();
-    if (more && !db.writes.empty() && Alignment(log.changes, db, false).most() == 0) {
-      TRUSS_ASSIGN(LoggedChanges all,
-                   read_changes(fs, dir, tx, raft::Index(1), superseded, applied));
-      if (all.through == applied) log = std::move(all);
-    }
-    return check_changes(log);
+    // A leader's snapshot has replaced such entries, which may never have been committed.
+    if (applied <= superseded_through(evidence)) return {};
+    const raft::Index near =
+        applied - std::min<std::uint64_t>(applied.value(), history::History::kMaxNewest);
+    if (past.near_fault) return past_corruption(near);
+    // If the recent entries explain no revision, all entries are compared.
+    const bool suffices =
+        past.newest.empty() ||
+        match_newest(past, between(past.readable, near, applied), false).revisions > 0;
+    return check_entries(suffices ? std::max(near, past.after) : past.after);
   }
 
   /// Checks the applied entries after the WAL's last corruption, which is reported separately. They
   /// may be few, so only a write that the database lacks counts, and it proves no mismatch.
-  Result<DbComparison> past_corruption(raft::Index after) const {
+  DbComparison past_corruption(raft::Index after) const {
     const raft::Index last = std::max(applied, evidence.state.commit);
     for (const IndexRange& corrupt : evidence.entries.not_good({after + 1, last}))
       after = std::max(after, corrupt.last);
-    if (after >= applied) return DbComparison();
-    TRUSS_ASSIGN(const LoggedChanges log,
-                 read_changes_past_corruption(fs, dir, tx, after, applied));
-    const Alignment found(log.changes, db, false);
-    if (log.through != applied || !found.made.empty()) return DbComparison();
-    return DbComparison{.wrong = found.lacking_write()};
+    const NewestMatch found = match_newest(past, between(past.readable, after, applied), false);
+    return {.wrong = found.lacking != nullptr ? lacking_write(found) : ""};
   }
 
   /// Returns true if a member has started on this database. A member stores its client URLs at
@@ -163,69 +108,59 @@ struct LogComparison {
 
   /// Checks a database that has applied no entry since it was restored. Such a database must not
   /// contain the writes of later entries.
-  Result<DbComparison> as_restored() const {
-    if (evidence.state.commit <= applied) return DbComparison();
-    TRUSS_ASSIGN(const LoggedChanges later,
-                 read_changes(fs, dir, tx, applied, applied, evidence.state.commit));
-    const auto made = std::span(db.writes).first(Alignment(later.changes, db, true).most());
+  DbComparison as_restored() const {
+    const Requests later = between(past.newer, applied, evidence.state.commit);
+    const auto made = std::span(past.newest).first(match_newest(past, later, true).revisions);
     // Matching deletes prove nothing, because any lease revocation could explain them.
-    if (!std::ranges::all_of(made, &StoredWrite::tombstone))
+    if (std::ranges::any_of(made, [](const history::Record* one) { return !one->tombstone; }))
       return DbComparison{
           "the database is freshly restored but already contains the writes of the entries after " +
           number(applied) + ", so the member would apply them a second time"};
-    if (later.changes.empty() || has_served())
-      return DbComparison{.no_common_write = !later.changes.empty()};
+    if (later.empty() || has_served()) return DbComparison{.no_common_write = !later.empty()};
     return DbComparison{
         .mismatch =
             "the database is freshly restored but the WAL already has writes. The member would "
-            "apply "
-            "those writes to the wrong data, unless it wrote them itself during its first start on "
-            "this database",
+            "apply those writes to the wrong data, unless it wrote them itself during its first "
+            "start on this database",
         .no_common_write = true};
   }
 
-  /// Returns false if the cluster started empty but has revisions that its entries cannot explain.
-  bool accounts_for_all(const LoggedChanges& log, const Alignment& found) const {
-    if (log.after > raft::Index(0) || founded_through(evidence) > raft::Index(0)) return true;
-    return found.most() == db.writes.size() &&
-           db.revision - 1 <= static_cast<std::int64_t>(log.changes.size());
-  }
-
-  Result<DbComparison> check_changes(const LoggedChanges& log) const {
-    const std::string revision = "revision " + std::to_string(db.revision);
-    const Alignment found(log.changes, db, false);
-    if (found.made.empty()) {
-      const std::string lacks = found.lacking_write();
-      // If the database matches an earlier entry, it belongs to this WAL but has lost its last
-      // writes.
-      const Alignment earlier(log.changes, db, true);
-      if (db.revision > 1 && (earlier.most() == 0 || !accounts_for_all(log, earlier)))
-        return DbComparison{lacks + ", and the database contains other writes instead"};
-      return DbComparison{.missing = lacks + ": the changes after " + revision + " are missing"};
+  /// Compares the applied entries after `after` with the newest revisions.
+  DbComparison check_entries(raft::Index after) const {
+    const Requests log = between(past.readable, after, applied);
+    // This is false if the cluster started empty but has revisions that its entries cannot explain.
+    const auto accounts_for_all = [&](const NewestMatch& match) {
+      return after > raft::Index(0) ||
+             (match.revisions == past.newest.size() && past.revision - 1 <= std::ssize(log));
+    };
+    const std::string revision = "revision " + std::to_string(past.revision);
+    const NewestMatch found = match_newest(past, log, false);
+    if (found.lacking != nullptr) {
+      const std::string lacks = lacking_write(found);
+      // A database that matches an earlier entry belongs to this WAL, but has lost its last writes.
+      const NewestMatch earlier = match_newest(past, log, true);
+      if (past.revision > 1 && (earlier.revisions == 0 || !accounts_for_all(earlier)))
+        return {lacks + ", and the database contains other writes instead"};
+      return {.missing = lacks + ": the changes after " + revision + " are missing"};
     }
-    if (!accounts_for_all(log, found))
-      return DbComparison{
-          "the database is at " + revision + " after entry " + number(applied) +
-          ", which the WAL's entries cannot have produced; a restored database may have "
-          "been combined with an old WAL"};
-    if (found.most() > 0 || db.writes.empty()) return DbComparison();
-    TRUSS_ASSIGN(const LoggedChange* contradiction, contradicting_guard(keys, log.changes));
-    if (contradiction == nullptr) return DbComparison{.no_common_write = !log.changes.empty()};
-    return DbComparison{"no WAL entry created the database's " + revision + ", and entry " +
-                        number(contradiction->index) +
-                        " was applied to data that differs from the data in this database"};
+    if (!accounts_for_all(found)) {
+      return {"the database is at " + revision + " after entry " + number(applied) +
+              ", which the WAL's entries cannot have produced; a restored database may have "
+              "been combined with an old WAL"};
+    }
+    if (found.revisions > 0 || past.newest.empty()) return {};
+    const history::Request* contradiction = contradicting_guard(past, log);
+    if (contradiction == nullptr) return {.no_common_write = !log.empty()};
+    return {"no WAL entry created the database's " + revision + ", and entry " +
+            number(contradiction->index) +
+            " was applied to data that differs from the data in this database"};
   }
 };
 
 }  // namespace
 
-Result<DbComparison> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                      bolt::Tx& tx) {
-  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
-  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
-  if (!keys || meta.consistent_index == 0) return DbComparison();
-  TRUSS_ASSIGN(const NewestWrites db, newest_writes(*keys, meta));
-  return LogComparison{fs, dir, evidence, tx, *keys, db, raft::Index(meta.consistent_index)}.run();
+DbComparison compare_with_log(const history::History& past, const Evidence& evidence) {
+  return past.applied == raft::Index(0) ? DbComparison() : LogComparison{past, evidence}.run();
 }
 
 }  // namespace truss::waltool

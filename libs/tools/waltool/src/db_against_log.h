@@ -2,8 +2,9 @@
 
 #include <string>
 
-#include "truss/bolt/bolt.h"
+#include "history/history.h"
 #include "truss/waltool/evidence.h"
+#include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
 
@@ -15,11 +16,10 @@ struct DbComparison {
   std::string wrong{};  ///< a difference that cannot tell a corrupt database from a foreign one
 };
 
-/// Compares the database's newest revisions with the last entries that it has applied. Normally
-/// reads only the segment that holds those entries. Reads the whole WAL if none of them created
-/// the newest revision.
-/// *Errors:* kCorruption; I/O.
-Result<DbComparison> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                      bolt::Tx& tx);
+/// Compares the database's newest revisions with the last entries that it has applied. Does no I/O.
+DbComparison compare_with_log(const history::History& past, const Evidence& evidence);
+
+/// Works like the public compare_values(), on the History that was read from `dir`.
+Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const history::History& past);
 
 }  // namespace truss::waltool

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "changes.h"
+#include "history/matching.h"
 #include "number.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/schema/buckets.h"
@@ -71,22 +71,22 @@ Result<std::int64_t> differing_revision(ComparedDb& a, ComparedDb& b, std::uint6
 }
 
 /// Returns true if the entries that only `ahead` has applied can explain its additional revisions.
-Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb& ahead) {
+Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, const ComparedDb& ahead) {
   const std::int64_t more = ahead.revision - behind.revision;
   if (more < 0 || static_cast<std::uint64_t>(more) > ahead.applied.value() - behind.applied.value())
     return false;
   if (ahead.applied == behind.applied) return true;
-  TRUSS_ASSIGN(const auto log, read_changes(fs, ahead.dir, *ahead.tx, behind.applied + 1,
-                                            behind.applied, ahead.applied));
-  if (log.after != behind.applied || log.through != ahead.applied)
+  const auto past = history::read_history(fs, ahead.dir, behind.applied);
+  if (!past && past.error().code == Code::kCorruption) return Unexpected(past.error());
+  if (!past || past->after != behind.applied || past->applied != ahead.applied)
     return true;  // The WAL lacks some of the entries, so it cannot show a difference.
-  // Each change creates at most one revision, and exactly one if it has `must_create_revision`.
-  if (more < std::ranges::count_if(log.changes, &LoggedChange::must_create_revision) ||
-      more > std::ssize(log.changes))
+  const history::Requests log = past->readable;
+  if (more < std::ranges::count_if(log, history::must_write) || more > std::ssize(log))
     return false;
-  TRUSS_ASSIGN(const auto first, first_write_of(*ahead.keys, behind.revision + 1));
-  return !first ||
-         std::ranges::any_of(log.changes, [&](const auto& c) { return c.may_have_made(*first); });
+  const auto first = past->records_of(behind.revision + 1);
+  return first.empty() || std::ranges::any_of(log, [&](const history::Request& request) {
+           return may_have_written(*past, request, first.front());
+         });
 }
 
 /// Describes how two members' databases differ, or returns an empty string if they match.

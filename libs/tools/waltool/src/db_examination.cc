@@ -91,17 +91,42 @@ Result<std::string> check_records(bolt::Tx& tx, ToleratedFaults& tolerated) {
   return gap;
 }
 
-Result<DbComparison> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                              const std::function<void(double)>& progress,
-                              ToleratedFaults& tolerated) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
+/// What examine_newest() leaves for the later checks.
+struct EarlierFindings {
+  ToleratedFaults tolerated{};
+  std::optional<history::History> past{};
+  std::unique_ptr<File> file{};
+  std::optional<bolt::CommitWatch> watch{};  ///< has watched `file` since before `past` was read
+
+  Result<> restart_watch(FileSystem& files, const std::string& path) {
+    past.reset();
+    watch.reset();
+    TRUSS_ASSIGN(file, files.open(path, {}));
+    TRUSS_ASSIGN(watch, bolt::CommitWatch::begin(*file));
+    return {};
+  }
+};
+
+/// Returns the result of check_records().
+Result<std::string> check_file(FileSystem& fs, const std::string& path,
+                               const std::function<void(double)>& progress,
+                               ToleratedFaults& tolerated) {
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_TRY(read_pages(tx, progress));
-  TRUSS_TRY(check_around_tree(fs, dir.db, tx, tolerated));
-  TRUSS_ASSIGN(const std::string gap, check_records(tx, tolerated));
+  TRUSS_TRY(check_around_tree(fs, path, tx, tolerated));
+  return check_records(tx, tolerated);
+}
+
+Result<DbComparison> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                              const std::function<void(double)>& progress, EarlierFindings& found) {
+  TRUSS_ASSIGN(const std::string gap, check_file(fs, dir.db, progress, found.tolerated));
   if (!gap.empty()) return DbComparison{.missing = gap};
-  TRUSS_ASSIGN(DbComparison fit, compare_with_log(fs, dir, evidence, tx));
-  if (!fit.wrong.empty()) tolerated.add(fit.wrong, true);
+  auto past = history::read_history(fs, dir, evidence);
+  if (!past && past.error().code == Code::kCorruption) return Unexpected(past.error());
+  if (!past) return DbComparison();  // A running member may have purged a segment.
+  DbComparison fit = compare_with_log(found.past.emplace(*std::move(past)), evidence);
+  if (!fit.wrong.empty()) found.tolerated.add(fit.wrong, true);
   return fit;
 }
 
@@ -132,14 +157,14 @@ void check_previous_transaction(FileSystem& files, const std::string& path, Evid
 /// Checks the newest transaction, and retries if a concurrent commit may have caused a finding. If
 /// that happens in every attempt, it records that doubt and falls back to bolt::check_live().
 Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidence,
-                        const std::function<void(double)>& progress, ToleratedFaults& tolerated) {
+                        const std::function<void(double)>& progress, EarlierFindings& found) {
+  ToleratedFaults& tolerated = found.tolerated;
   for (int i = 1; i <= kExaminations; ++i) {
-    TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
-    TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
-    const auto fit = check_db(files, dir, evidence, progress, tolerated);
+    TRUSS_TRY(found.restart_watch(files, dir.db));
+    const auto fit = check_db(files, dir, evidence, progress, found);
     if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
     if ((!fit || !fit->mismatch.empty() || !fit->missing.empty() || !tolerated.empty()) &&
-        watch.moved_on()) {
+        found.watch->moved_on()) {
       tolerated = {};
       continue;
     }
@@ -164,13 +189,15 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
 
 /// Reports stored values that differ from the WAL, and values that could not be compared. The
 /// comparison is discarded if a member has committed in the meantime.
-Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidence) {
-  TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
-  TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
-  TRUSS_ASSIGN(const std::string head, bolt::read_head(*file));
+Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidence,
+                        EarlierFindings& found) {
+  if (!found.past || found.watch->moved_on()) TRUSS_TRY(found.restart_watch(files, dir.db));
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(*found.file));
   const auto choice = bolt::choose_meta(head, dir.db);
-  const auto values = compare_values(files, dir, evidence);
-  const bool compared = values && !watch.moved_on();
+  const auto values =
+      found.past ? compare_values(files, dir, *found.past) : compare_values(files, dir, evidence);
+  const bool compared = values && !found.watch->moved_on();
+  if (compared && values->wrong.empty()) evidence.examination.unchecked_values = values->unchecked;
   evidence.examination.lacks_checksums = choice && !choice->meta.root_checksum;
   if (evidence.examination.lacks_checksums && (!compared || values->unchecked > 0)) {
     evidence.examination.unchecked =
@@ -209,14 +236,14 @@ Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
                     const std::function<void(double)>& progress) {
   if (!evidence.has_db() || evidence.db_is(DatabaseCondition::kEmpty)) return {};
   tool::UnlockedFiles files(fs);
-  ToleratedFaults tolerated;
-  if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress, tolerated));
+  EarlierFindings found;
+  if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress, found));
   if (evidence.examination.doubt != Examination::Doubt::kKeptChanging)
     check_previous_transaction(files, dir.db, evidence);
   if (!evidence.db || evidence.examination.previous || evidence.db_is(DatabaseCondition::kCorrupt))
     return {};
-  TRUSS_TRY(examine_values(files, dir, evidence));
-  report_tolerated(tolerated, evidence);
+  TRUSS_TRY(examine_values(files, dir, evidence, found));
+  report_tolerated(found.tolerated, evidence);
   return {};
 }
 

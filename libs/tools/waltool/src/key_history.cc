@@ -14,7 +14,6 @@
 
 // key_history() collects the WAL entries that may write a key ("events"), including all lease
 // revocations. It then gives the events their revisions, and drops the irrelevant revocations.
-// A history::Key pairs the key's name (`first`) with the positions of its records (`second`).
 // `past.requests` are the entries that the database has applied, and `past.newer` the later ones.
 namespace truss::waltool {
 namespace {
@@ -26,17 +25,18 @@ std::int64_t revoked_lease(ByteView data) {
   return revoke != nullptr ? revoke->id : 0;
 }
 
-/// Gives each event the revision at which it has certainly changed `key`.
-void assign_revisions(const history::History& past, const history::Key& key,
+/// The records of the key whose history is requested, in the order of their revisions.
+using KeyRecords = std::vector<history::Record>;
+
+/// Gives each event the revision at which it has certainly changed the key.
+void assign_revisions(const history::History& past, const KeyRecords& records,
                       std::vector<KeyEvent>& events) {
   const history::Matching matching(past);
-  for (const std::size_t position : key.second) {
-    const history::Record& record = past.records[position];
-    const history::Origin origin = matching.origin_of(record.revision);
-    if (origin.records.empty() || !origin.certain()) continue;
-    const raft::Index index = past.requests[static_cast<std::size_t>(origin.first)].index;
-    const auto event = std::ranges::lower_bound(events, index, {}, &KeyEvent::index);
-    if (event == events.end() || event->index != index) continue;
+  for (const history::Record& record : records) {
+    const history::Request* request = matching.request_of(record.revision);
+    if (request == nullptr) continue;
+    const auto event = std::ranges::lower_bound(events, request->index, {}, &KeyEvent::index);
+    if (event == events.end() || event->index != request->index) continue;
     event->revision = record.revision;
     event->deleted = record.tombstone;
   }
@@ -50,43 +50,45 @@ bool has_run(const history::History& past, raft::Index index) {
          !found->conditional();
 }
 
-/// Returns the lease of the last put of `key` before the first event with a revision, or 0.
-std::int64_t initial_lease(const history::History& past, const history::Key& key,
+/// Returns the lease of the last put of the key before the first event with a revision, or 0.
+std::int64_t initial_lease(const history::History& past, const KeyRecords& records,
                            const std::vector<KeyEvent>& events) {
   const auto numbered = std::ranges::find_if(events, &KeyEvent::revision);
   std::int64_t lease = 0;
-  for (const std::size_t position : key.second) {
-    const history::Record& record = past.records[position];
+  for (const history::Record& record : records) {
     if (numbered != events.end() && record.revision >= numbered->revision) break;
-    if (!record.tombstone) lease = record.lease;
+    if (!record.tombstone) lease = past.fields_of(record).lease;
   }
   return lease;
 }
 
 /// Leaves out the revocations of leases to which `key` cannot have been attached at the time.
-std::vector<KeyEvent> without_other_leases(const history::History& past, const history::Key& key,
+std::vector<KeyEvent> without_other_leases(const history::History& past, ByteView key,
+                                           const KeyRecords& records,
                                            std::vector<KeyEvent> events) {
   using enum history::Step::Kind;
   // The leases that the key may have before the current event. 0 means no lease.
-  std::set<std::int64_t> leases = {initial_lease(past, key, events)};
+  std::set<std::int64_t> leases = {initial_lease(past, records, events)};
   std::vector<KeyEvent> out;
   for (KeyEvent& event : events) {
     const std::int64_t revoked = revoked_lease(event.data);
     if (revoked != 0 && event.revision == 0 && !leases.contains(revoked)) continue;
     const bool ran = has_run(past, event.index);
     if (ran) leases.erase(revoked);
-    history::Keys names;
-    const history::Request request = history::steps_of(decode_request(event.data), names);
+    history::Keys keys;
+    history::KeyIndex index(keys);
+    std::vector<history::Step> steps;
+    history::add_steps(decode_request(event.data), index, steps);
     // A certain write replaces the possible leases, and an uncertain put only adds its own lease
     // (`step.number`). If the event has a revision, the stored record settles the question.
-    for (const history::Step& step : request.steps) {
-      if (!step.covers(key.first)) continue;
+    for (const history::Step& step : steps) {
+      if (!step.covers(keys, key)) continue;
       if (ran && step.on_success) leases.clear();
       if (step.kind == kPut) leases.insert(step.number);
     }
     if (event.revision != 0) {
-      const history::Record* record = past.live(key, event.revision);
-      leases = {record != nullptr ? record->lease : 0};
+      const history::Record* record = past.live(records.front().key, event.revision);
+      leases = {record != nullptr ? past.fields_of(*record).lease : 0};
     }
     out.push_back(std::move(event));
   }
@@ -139,9 +141,11 @@ Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, By
                          past.error().message);
     past.emplace();
   }
-  const history::Key& stored = *past->keys.try_emplace(std::string(key)).first;
-  assign_revisions(*past, stored, out);
-  out = without_other_leases(*past, stored, std::move(out));
+  KeyRecords records;
+  if (const auto id = past->keys.find(key))
+    for (const std::uint32_t n : past->records_by_key[*id]) records.push_back(past->records[n]);
+  assign_revisions(*past, records, out);
+  out = without_other_leases(*past, key, records, std::move(out));
   const raft::Index first =
       past->requests.empty() ? past->applied + 1 : past->requests.front().index;
   if (coverage != nullptr && !out.empty() && out.front().index < first)

@@ -4,7 +4,6 @@
 
 #include "history/matching.h"
 #include "number.h"
-#include "replay_start.h"
 #include "truss/schema/key_value.h"
 #include "truss/waltool/history_match.h"
 #include "truss/waltool/value_check.h"
@@ -20,25 +19,33 @@ using raft::Index;
 
 /// Everything that some requests may have written, in any branch.
 struct KeysOfWrites {
+  const history::Keys& known;
   std::set<std::string> keys{};
-  std::vector<history::Step> ranges{};
+  std::vector<history::KeyId> unnamed{};
+  std::vector<history::KeyRange> ranges{};
   std::set<std::int64_t> leases{};
 
   void add(const history::Request& request) {
-    for (const history::Step& step : request.steps) {
+    for (const history::Step& step : request.steps()) {
       if (step.kind == history::Step::Kind::kCompare) continue;
       if (step.kind == history::Step::Kind::kRevoke) {
         leases.insert(step.number);
-      } else if (step.end != nullptr) {
-        ranges.push_back(step);
+      } else if (step.is_range) {
+        ranges.push_back(known.ranges[step.key]);
       } else {
-        keys.insert(step.key->first);
+        unnamed.push_back(step.key);
       }
     }
   }
+  /// Adds the names of the keys `unnamed` to `keys`.
+  Result<> read_names(FileSystem& fs, const DataDir& dir) {
+    TRUSS_ASSIGN(const history::KeyNames names, history::read_names(fs, dir, known, unnamed));
+    for (const history::KeyId key : unnamed) keys.emplace(names[key]);
+    return {};
+  }
   /// Adds a stored key to `keys` if one of the ranges or leases includes it.
   void expand(const schema::KeyValueView& kv) {
-    const auto covers = [&](const history::Step& step) { return step.covers(kv.key); };
+    const auto covers = [&](const history::KeyRange& range) { return range.contains(kv.key); };
     if (leases.contains(kv.lease) || std::ranges::any_of(ranges, covers)) keys.emplace(kv.key);
   }
 };
@@ -69,27 +76,28 @@ Result<std::optional<std::set<std::string>>> keys_affected_by(
   if (past.newer_opaque) return std::nullopt;
   past.floor = INT64_MAX;  // Compares cannot be evaluated on incomplete records.
   const history::Matching matching(past);
-  KeysOfWrites old;
+  KeysOfWrites old{past.keys};
   std::int64_t last_lost = 0;
   for (const schema::RevisionRange& range : lost) {
     if (!add_requests_of(range, past, matching, old)) return std::nullopt;
     last_lost = std::max(last_lost, range.last);
   }
-  KeysOfWrites newer;
+  KeysOfWrites newer{past.keys};
   for (const history::Request& request : past.newer) newer.add(request);
+  TRUSS_TRY(old.read_names(fs, dir));
+  TRUSS_TRY(newer.read_names(fs, dir));
 
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
-    if (pair.value.empty()) return {};
-    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
-    newer.expand(kv);
-    if (at.revision.main <= last_lost)
-      old.expand(kv);
-    else
-      old.keys.erase(std::string(kv.key));  // This record supersedes the lost ones.
-    return {};
-  }));
+  TRUSS_TRY(
+      history::each_record(fs, dir.db, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+        if (pair.value.empty()) return {};
+        TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
+        newer.expand(kv);
+        if (at.revision.main <= last_lost)
+          old.expand(kv);
+        else
+          old.keys.erase(std::string(kv.key));  // This record supersedes the lost ones.
+        return {};
+      }));
   old.keys.merge(newer.keys);
   return std::optional(std::move(old.keys));
 }
@@ -100,10 +108,9 @@ Result<std::vector<schema::RevisionRange>> incomplete_revisions(FileSystem& fs,
                                                                 const SalvageLosses& losses) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  TRUSS_ASSIGN(schema::MissingHistory missing, schema::missing_history(tx));
-  missing.revisions.insert(missing.revisions.end(), losses.revisions.begin(),
-                           losses.revisions.end());
-  return std::move(missing.revisions);
+  TRUSS_ASSIGN(auto missing, schema::missing_revisions(tx));
+  missing.insert(missing.end(), losses.revisions.begin(), losses.revisions.end());
+  return missing;
 }
 
 /// Reports the entries after `reached` that the member has, or once had, and that the result lacks.
@@ -132,7 +139,13 @@ void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
 Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                             RefillTarget target, bool foreign, SalvageLosses& losses) {
   ValueCheck values{.unchecked = 1};  // Without a comparison, the values count as unchecked.
-  if (!foreign) values = compare_values(fs, dir, evidence).value_or(values);
+  // The result of a salvage without losses has the records that examine_db() has just compared.
+  const auto& unchecked = evidence.examination.unchecked_values;
+  if (!foreign && !losses.any && !evidence.db_lost() && unchecked) {
+    values.unchecked = *unchecked;
+  } else if (!foreign) {
+    values = compare_values(fs, dir, evidence).value_or(values);
+  }
   const std::string finding = !values.wrong.empty() ? values.message()
                               : losses.any          ? ""
                                                     : evidence.database.error;

@@ -5,39 +5,15 @@
 
 #include "number.h"
 #include "request.h"
-#include "truss/common/crc32c.h"
 #include "truss/schema/buckets.h"
-#include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
-#include "truss/schema/records.h"
 #include "truss/wal/frame.h"
-#include "truss/waltool/operation.h"
 
-// Chooses the entry after which WAL entries are replayed into a salvaged database. The WAL has no
-// revision numbers, so a put that appears in both files "links" an entry to its revision. In a
-// link, the index 0 means an ambiguous put.
 namespace truss::waltool {
 namespace {
 
+using history::Link;
 using raft::Index;
-using schema::bucket_name;
-using schema::BucketId;
-using schema::RevisionKey;
-
-/// Returns the checksum that identifies a put both in the WAL and in the database.
-std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
-  const std::uint64_t low = crc32c(value, static_cast<std::uint32_t>(lease));
-  return std::uint64_t{crc32c(key)} << 32 | low;
-}
-
-/// Returns the links whose order agrees with the WAL, newest first. `found` is sorted by
-/// revision.
-std::vector<RevisionLink> in_order(const std::vector<RevisionLink>& found) {
-  std::vector<RevisionLink> out;
-  for (auto it = found.rbegin(); it != found.rend(); ++it)
-    if (it->index > Index(0) && (out.empty() || it->index < out.back().index)) out.push_back(*it);
-  return out;
-}
 
 /// Returns the entries that a corrupt record may have replaced. They are the ones that `evidence`
 /// calls unverified or missing, or has dropped, although their own CRC is valid.
@@ -68,11 +44,6 @@ void ReadableRange::add(const LogEntry& entry) {
   if (first == Index(0)) first = entry.index;
   last = entry.index;
   if (entry.type != raft::EntryType::kNormal) return;
-  for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
-    if (touch.kind != OperationKind::kPut) continue;
-    const auto [it, fresh] = puts.emplace(put_sum(touch.key, touch.value, touch.lease), last);
-    if (!fresh) it->second = Index(0);
-  }
   const LoggedRequest request = decode_request(entry.data);
   if (std::holds_alternative<mvcc::PutRequest>(request)) plain_puts.push_back(last);
   if (const auto* change = std::get_if<auth::Request>(&request)) {
@@ -86,19 +57,6 @@ void ReadableRange::add(const LogEntry& entry) {
 bool ReadableRange::puts_within(Index from, Index to) const {
   const auto next = std::ranges::upper_bound(plain_puts, from);
   return next != plain_puts.end() && *next <= to;
-}
-
-Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) {
-  TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
-  if (!keys) return {};
-  bolt::Cursor cursor = keys->cursor();
-  TRUSS_ASSIGN(auto pair, cursor.seek(RevisionKey({from, 0}).view()));
-  while (pair) {
-    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
-    TRUSS_TRY(visit(at, *pair));
-    TRUSS_ASSIGN(pair, cursor.next());
-  }
-  return {};
 }
 
 Result<std::vector<ReadableRange>> find_readable_ranges(FileSystem& fs, const DataDir& dir,
@@ -118,34 +76,28 @@ Result<std::vector<ReadableRange>> find_readable_ranges(FileSystem& fs, const Da
   return readable;
 }
 
-Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const ReadableRange& log,
+Result<DbScan> scan_db(FileSystem& fs, const DataDir& dir, const ReadableRange& log,
                        const SalvageLosses& losses) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
   DbScan out;
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
   out.consistent_index = meta.consistent_index;
   out.compacted = meta.compacted().value_or(0);
   TRUSS_ASSIGN(out.auth, schema::read_auth_enabled(tx));
-  TRUSS_ASSIGN(const schema::MissingHistory missing, schema::missing_history(tx));
-  if (!missing.revisions.empty()) out.first_missing = missing.revisions.front().first;
-  // Link each record to the only put with the same key, value and lease. `met` maps the checksum of
-  // a put to the position of its first link in `found`.
-  std::vector<RevisionLink> found;
-  std::unordered_map<std::uint64_t, std::size_t> met;
-  TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  TRUSS_ASSIGN(const auto last_record,
+               keys ? keys->cursor().last() : std::optional<bolt::KeyValue>());
+  if (last_record) {
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(last_record->key));
     out.newest = at.revision.main;
-    if (at.tombstone || pair.value.empty()) return {};
-    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
-    const std::uint64_t sum = put_sum(kv.key, kv.value, kv.lease);
-    const auto put = log.puts.find(sum);
-    if (put == log.puts.end() || put->second == Index(0)) return {};
-    const auto [it, fresh] = met.emplace(sum, found.size());
-    if (!fresh) found[it->second].index = Index(0);  // ambiguous: one of the two predates the WAL
-    found.push_back({fresh ? put->second : Index(0), at.revision.main});
-    return {};
-  }));
-  out.links = in_order(found);
+  }
+  TRUSS_ASSIGN(const auto missing, schema::missing_revisions(tx));
+  if (!missing.empty()) out.first_missing = missing.front().first;
+  if (log.first > Index(0)) {
+    TRUSS_ASSIGN(const auto past, history::read_history(fs, dir, IndexRange{log.first, log.last}));
+    out.links = history::unique_links(past);
+  }
   for (const auto& [first, last] : losses.revisions) {
     const std::int64_t from = std::max(first, out.compacted + 1);
     if (from <= std::min(last, out.newest))
@@ -161,13 +113,13 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const ReadableRa
   return out;
 }
 
-std::optional<RevisionLink> choose_replay_start(const ReadableRange& log, const DbScan& db) {
+std::optional<Link> choose_replay_start(const ReadableRange& log, const DbScan& db) {
   // In order of preference: the end of a complete database, an empty database, or the newest link
   // before the gap that is neither compacted nor older than the readable range.
   if (!db.first_missing && db.consistent_index > 0)
-    return RevisionLink{Index(db.consistent_index), db.newest};
-  if (log.starts_history()) return RevisionLink{Index(0), 1};
-  for (const RevisionLink& link : db.links) {
+    return Link{Index(db.consistent_index), db.newest};
+  if (log.starts_history()) return Link{Index(0), 1};
+  for (const Link& link : db.links) {
     const bool before_gap = !db.first_missing || link.revision < *db.first_missing;
     if (before_gap && link.revision >= db.compacted && link.index + 1 >= log.first) return link;
   }
@@ -190,7 +142,7 @@ Index last_applied(const DbScan& db) {
 /// Whether a replay after `replay_start` makes the original permission decisions. That holds if
 /// authentication was never used, or if the stored users are trusted and unchanged since
 /// `replay_start`.
-bool knows_permissions(const ReadableRange& log, const DbScan& db, const RevisionLink& replay_start,
+bool knows_permissions(const ReadableRange& log, const DbScan& db, const Link& replay_start,
                        bool trusts_users) {
   const Index applied(db.consistent_index);
   const auto change = std::ranges::upper_bound(log.auth_changes, replay_start.index);

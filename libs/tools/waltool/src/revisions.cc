@@ -19,7 +19,7 @@ namespace {
 EntryEffect effect_without_revision(const history::History& past, const history::Request& request,
                                     std::int64_t revision) {
   const std::optional<bool> success = past.succeeds(request, revision);
-  const bool rejected = std::ranges::any_of(request.steps, [&](const history::Step& step) {
+  const bool rejected = std::ranges::any_of(request.steps(), [&](const history::Step& step) {
     return step.kind == history::Step::Kind::kPut && !step.nested && success == step.on_success;
   });
   const bool ran = request.conditional() && !rejected && !request.under_alarm;
@@ -110,8 +110,9 @@ Result<EntryEffects> entry_effects(FileSystem& fs, const DataDir& dir) {
     const history::Request& request = past.requests[static_cast<std::size_t>(origin.first)];
     EntryEffect& effect = out[request.index];
     effect.revision = origin.revision;
-    const bool success = matching.fits(request, true, origin);
-    if (request.conditional() && success != matching.fits(request, false, origin))
+    const auto records = past.records_of(origin.revision);
+    const bool success = matching.fits(request, true, records);
+    if (request.conditional() && success != matching.fits(request, false, records))
       effect.succeeded = success;
   }
   add_idle(past.revision, std::ssize(past.requests));

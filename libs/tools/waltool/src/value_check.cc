@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "db_against_log.h"
 #include "history/matching.h"
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
@@ -18,85 +19,133 @@
 namespace truss::waltool {
 namespace {
 
-/// The puts of the WAL that match no record. A put is a pair of its key and its value's digest, and
-/// `key->first` is a key's name. `by_value_` is indexed by the name's length and the digest.
+/// The puts of the WAL that no record has used yet.
 class UnusedPuts {
  public:
-  explicit UnusedPuts(const history::Matching::PutCounts& counts) {
-    for (const auto& [put, count] : counts) {
-      if (count <= 0) continue;
-      keys_.insert(put.first);
-      const history::Key*& key = by_value_[{put.first->first.size(), put.second}];
-      if (key == nullptr || put.first->first < key->first) key = put.first;
-    }
+  explicit UnusedPuts(const history::History& past) : past_(past), used_(past.steps.size()) {}
+
+  /// Uses one of `puts`, which have the same key and value. Returns false if none is left.
+  bool use(history::KeyGroups::Positions puts) {
+    const auto put = std::ranges::partition_point(puts, [&](std::uint32_t n) { return used_[n]; });
+    if (put != puts.end()) used_[*put] = true;
+    return put != puts.end();
   }
-  /// Returns the key of a put from which `record` differs only in its key or only in its value.
-  const history::Key* resembling(const history::Record& record) const {
-    if (keys_.contains(record.key)) return record.key;
-    const auto found = by_value_.find({record.key->first.size(), record.digest});
-    return found == by_value_.end() ? nullptr : found->second;
+  void for_each(const auto& visit) const {
+    for (history::KeyId key = 0; key < past_.keys.fingerprints.size(); ++key)
+      for (const std::uint32_t n : past_.puts_by_key[key])
+        if (!used_[n]) visit(past_.steps[n]);
   }
 
  private:
-  absl::flat_hash_set<const history::Key*> keys_;
-  std::map<std::pair<std::size_t, std::uint64_t>, const history::Key*> by_value_;
+  const history::History& past_;
+  std::vector<bool> used_;
 };
 
 /// Returns the entry that holds the correct value of `record`, or 0. That entry must be the only
 /// possible origin of the revision, and must put the key exactly once, with a different value.
-raft::Index correcting_entry(const history::History& past, const history::Matching& matching,
-                             const history::Record& record) {
-  const history::Origin origin = matching.origin_of(record.revision);
-  if (origin.records.empty() || !origin.certain()) return {};
-  const history::Request& request = past.requests[static_cast<std::size_t>(origin.first)];
+raft::Index correcting_entry(const history::Matching& matching, const history::Record& record) {
+  const history::Request* request = matching.request_of(record.revision);
+  if (request == nullptr) return {};
   int puts = 0;
-  for (const history::Step& step : request.steps) {
+  for (const history::Step& step : request->steps()) {
     if (step.kind != history::Step::Kind::kPut || step.key != record.key) continue;
     if (step.keeps_value || step.digest == record.digest) return {};
     ++puts;
   }
-  return puts == 1 ? request.index : raft::Index(0);
+  return puts == 1 ? request->index : raft::Index(0);
+}
+
+/// Returns those of the `unmatched` records that differ from an unused put only in their key or
+/// only in their value.
+Result<std::vector<WrongRecord>> find_wrong_values(
+    FileSystem& fs, const DataDir& dir, const history::History& past, const UnusedPuts& unused,
+    const std::vector<const history::Record*>& unmatched) {
+  std::vector<history::KeyId> named;
+  absl::flat_hash_set<std::uint64_t> digests;
+  for (const history::Record* record : unmatched) {
+    named.push_back(record->key);
+    digests.insert(record->digest);
+  }
+  std::vector<bool> has_put(past.keys.fingerprints.size());
+  unused.for_each([&](const history::Step& put) {
+    has_put[put.key] = true;
+    if (digests.contains(put.digest)) named.push_back(put.key);
+  });
+  TRUSS_ASSIGN(const history::KeyNames names, history::read_names(fs, dir, past.keys, named));
+  // The first key for each length of a key and digest of a value.
+  absl::flat_hash_map<std::pair<std::size_t, std::uint64_t>, ByteView> by_value;
+  unused.for_each([&](const history::Step& put) {
+    if (!digests.contains(put.digest)) return;
+    const ByteView name = names[put.key];
+    ByteView& first = by_value.try_emplace({name.size(), put.digest}, name).first->second;
+    first = std::min(first, name);
+  });
+  const history::Matching matching(past);
+  std::vector<WrongRecord> out;
+  for (const history::Record* record : unmatched) {
+    const ByteView name = names[record->key];
+    const bool same_key = has_put[record->key] || past.keeping.contains(record->key);
+    const auto other = by_value.find({name.size(), record->digest});
+    if (!same_key && other == by_value.end()) continue;
+    out.push_back({std::string(name), record->revision,
+                   std::string(same_key ? name : other->second),
+                   correcting_entry(matching, *record)});
+  }
+  return out;
 }
 
 /// Whether the version and the create revision of the put `record` are consistent with `previous`,
 /// which is the key's last record before it, or null.
-bool continues_key(const history::Record& record, const history::Record* previous,
-                   std::int64_t compacted) {
-  if (record.wrong_mod_revision || record.version < 1) return false;
-  const bool creates = record.version == 1 && record.create_revision == record.revision;
-  if (record.revision <= compacted)
-    return creates || (record.version > 1 && record.create_revision <= record.revision);
+bool continues_key(const history::History& past, const history::Record& record,
+                   const history::Record* previous) {
+  const history::RecordFields now = past.fields_of(record);
+  if (record.wrong_mod_revision || now.version < 1) return false;
+  const bool creates = now.version == 1 && now.create_revision == record.revision;
+  if (record.revision <= past.floor)
+    return creates || (now.version > 1 && now.create_revision <= record.revision);
+  const auto before = previous != nullptr ? past.fields_of(*previous) : history::RecordFields();
   // A salvage marks lost revisions as compacted, so the key may have changed among those.
   const std::int64_t known = previous != nullptr ? previous->revision : 1;
-  if (known < compacted) {
-    if (creates || (record.version > 1 && record.create_revision > known &&
-                    record.create_revision <= compacted))
+  if (known < past.floor) {
+    if (creates ||
+        (now.version > 1 && now.create_revision > known && now.create_revision <= past.floor))
       return true;
-    return previous != nullptr && record.version > previous->version &&
-           record.create_revision == previous->create_revision;
+    return previous != nullptr && now.version > before.version &&
+           now.create_revision == before.create_revision;
   }
   if (previous == nullptr || previous->tombstone) return creates;
-  return record.version - 1 == previous->version &&
-         record.create_revision == previous->create_revision;
+  return now.version - 1 == before.version && now.create_revision == before.create_revision;
 }
 
-std::vector<WrongRecord> find_wrong_metadata(const history::History& past) {
-  absl::flat_hash_set<std::pair<const history::Key*, std::int64_t>> leases;
+Result<std::vector<WrongRecord>> find_wrong_metadata(FileSystem& fs, const DataDir& dir,
+                                                     const history::History& past) {
+  absl::flat_hash_set<std::pair<history::KeyId, std::int64_t>> leases;
   for (const history::Request& request : past.requests) {
-    for (const history::Step& step : request.steps)
+    for (const history::Step& step : request.steps())
       if (step.kind == history::Step::Kind::kPut && step.number != 0)
         leases.emplace(step.key, step.number);
   }
+  std::vector<const history::Record*> wrong;
+  std::vector<history::KeyId> named;
+  for (history::KeyId key = 0; key < past.keys.fingerprints.size(); ++key) {
+    const history::Record* previous = nullptr;
+    for (const std::uint32_t n : past.records_by_key[key]) {
+      const history::Record& record = past.records[n];
+      const std::int64_t lease = past.fields_of(record).lease;
+      const bool known_lease = lease == 0 || leases.contains({key, lease});
+      if (!record.tombstone && !(known_lease && continues_key(past, record, previous))) {
+        wrong.push_back(&record);
+        named.push_back(key);
+      }
+      previous = &record;
+    }
+  }
+  std::ranges::sort(wrong);
+  TRUSS_ASSIGN(const history::KeyNames names, history::read_names(fs, dir, past.keys, named));
   std::vector<WrongRecord> out;
-  for (std::size_t n = 0; n < past.records.size(); ++n) {
-    const history::Record& record = past.records[n];
-    const auto& [name, positions] = *record.key;
-    const auto* own = std::ranges::lower_bound(positions, n);
-    const history::Record* previous =
-        own == positions.begin() ? nullptr : &past.records[*(own - 1)];
-    const bool known_lease = record.lease == 0 || leases.contains({record.key, record.lease});
-    if (!record.tombstone && !(known_lease && continues_key(record, previous, past.floor)))
-      out.push_back({name, record.revision, name});
+  for (const history::Record* record : wrong) {
+    const std::string name(names[record->key]);
+    out.push_back({name, record->revision, name});
   }
   return out;
 }
@@ -135,38 +184,39 @@ std::string ValueCheck::message() const {
 
 Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
   TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
-  const history::Matching matching(past);
-  history::Matching::PutCounts left = matching.puts();
+  return compare_values(fs, dir, past);
+}
+
+Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir,
+                                  const history::History& past) {
+  // Revision 1 has no records.
+  const std::int64_t logged_from = past.complete ? 2 : history::Matching(past).logged_from();
+  UnusedPuts unused(past);
   std::vector<const history::Record*> unmatched;
-  ValueCheck out{.unchecked_through = std::min(past.revision, matching.logged_from() - 1)};
+  ValueCheck out{.unchecked_through = std::min(past.revision, logged_from - 1)};
   std::int64_t last_equal = 0;
   for (const history::Record& record : past.records) {
     if (record.tombstone) continue;
-    const bool logged = record.revision >= matching.logged_from();
-    const bool kept = matching.may_keep_value(record.key);
-    const auto put = left.find({record.key, record.digest});
+    const bool logged = record.revision >= logged_from;
+    const auto kept = [&] { return past.keeping.contains(record.key); };
+    const auto puts = past.puts_of(record);
     // Within the revisions that the WAL covers (`logged`), each put explains only one record,
     // unless a put with `ignore_value` may have repeated the value (`kept`).
-    if (put != left.end() && (!logged || put->second-- > 0 || kept)) {
+    if (!puts.empty() && (!logged || unused.use(puts) || kept())) {
       ++out.equal;
       last_equal = record.revision;
     } else if (logged) {
       out.unchecked_through = record.revision;
-      if (!kept || past.complete) unmatched.push_back(&record);
+      if (!kept() || past.complete) unmatched.push_back(&record);
     }
   }
   out.unchecked = past.values - out.equal;
-  if (past.complete && out.unchecked == 0) out.wrong_metadata = find_wrong_metadata(past);
-  if (unmatched.empty()) return out;
-  const UnusedPuts unused(left);
-  for (const history::Record* record : unmatched) {
-    const bool kept = matching.may_keep_value(record->key);
-    const history::Key* key = kept ? record->key : unused.resembling(*record);
-    if (key == nullptr) continue;
-    out.wrong.push_back({record->key->first, record->revision, key->first,
-                         correcting_entry(past, matching, *record)});
-    --out.unchecked;
+  if (past.complete && out.unchecked == 0) {
+    TRUSS_ASSIGN(out.wrong_metadata, find_wrong_metadata(fs, dir, past));
   }
+  if (unmatched.empty()) return out;
+  TRUSS_ASSIGN(out.wrong, find_wrong_values(fs, dir, past, unused, unmatched));
+  out.unchecked -= out.wrong.size();
   // Corruption is more likely than another history if every unmatched record resembles a put. In
   // addition, either the only wrong record has a known entry, or most records are equal and an
   // equal record follows the last wrong one.

@@ -30,12 +30,14 @@
 namespace truss::waltool {
 namespace {
 
+using history::each_record;
+using history::Link;
 using raft::Index;
 using schema::bucket_name;
 using schema::BucketId;
 
 /// Removes all revisions after `replay_start` from the database and resets its consistent index.
-Result<> roll_back(FileSystem& fs, const std::string& path, const RevisionLink& replay_start) {
+Result<> roll_back(FileSystem& fs, const std::string& path, const Link& replay_start) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(schema::create_buckets(tx));
@@ -152,7 +154,7 @@ Result<> apply_to(FileSystem& fs, const std::string& db, const apply::EntrySourc
 /// its former consistent index, or 0 if that is lost. `lacks_leases` means that lease records may
 /// be lost.
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db,
-                   const ReadableRange& log, const RevisionLink& replay_start, Index applied,
+                   const ReadableRange& log, const Link& replay_start, Index applied,
                    bool lacks_leases) {
   // A start other than `applied` is the start of the log or a put that took effect, so no alarm was
   // active at that point.
@@ -242,9 +244,9 @@ class WalReplayer {
     TRUSS_ASSIGN(const bool replayed, apply_from_start(evidence, applied));
     if (!replayed) return false;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1, corrupt));
-    TRUSS_ASSIGN(const DbScan rebuilt, scan_db(fs_, copy_, {}, {}));
+    TRUSS_ASSIGN(const schema::Summary rebuilt, read_db(fs_, copy_));
     // --bump-revision writes no entry, so check that the replay has reached the compacted revision.
-    if (difference || std::max(rebuilt.newest, rebuilt.compacted) < found.compacted) return false;
+    if (difference || current_revision(rebuilt) < found.compacted) return false;
     // etcd's --force-new-cluster can remove applied entries, whose effects only these buckets have.
     if (!losses_.beyond_keys) TRUSS_TRY(copy_other_buckets(fs_, db_, copy_));
     if (applied < last && !apply_to_copy(evidence, {applied + 1, last})) return false;
@@ -256,11 +258,10 @@ class WalReplayer {
   /// Restores the keys whose records are lost among the compacted revisions. `log` begins at entry
   /// 1 but ends early, so a later entry may have deleted such a key. Returns the number of keys.
   Result<std::uint64_t> fill_compacted(const Evidence& evidence, const ReadableRange& log) {
-    TRUSS_ASSIGN(const DbScan found, scan_db(fs_, db_, log, losses_));
-    if (found.links.empty() || losses_.revisions.empty() ||
-        losses_.revisions.front().first > found.compacted)
-      return 0;
-    const RevisionLink end = found.links.front();
+    if (losses_.revisions.empty()) return 0;
+    TRUSS_ASSIGN(const DbScan found, scan_db(fs_, dir_, log, losses_));
+    if (found.links.empty() || losses_.revisions.front().first > found.compacted) return 0;
+    const Link end = found.links.front();
     TRUSS_ASSIGN(const bool replayed, apply_from_start(evidence, end.index));
     if (!replayed) return 0;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
@@ -283,12 +284,12 @@ class WalReplayer {
   /// Takes missing records from a range that unreadable entries follow. Only a later record that
   /// the range reproduces proves that its entries took effect.
   Result<> fill_gaps(ReadableRange log) {
-    TRUSS_ASSIGN(const DbScan found, scan_db(fs_, db_, log, losses_));
+    TRUSS_ASSIGN(const DbScan found, scan_db(fs_, dir_, log, losses_));
     const auto replay_start = choose_replay_start(log, found);
     if (!replay_start || !knows_permissions(log, found, *replay_start, !losses_.beyond_keys) ||
         found.links.empty() || !found.first_missing)
       return {};
-    const RevisionLink end = found.links.front();
+    const Link end = found.links.front();
     if (end.revision <= *found.first_missing) return {};
     log.last = end.index;
     TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *replay_start));
@@ -360,7 +361,7 @@ class WalReplayer {
   /// Returns the first revision of the database that the replay has not reproduced.
   Result<std::optional<std::int64_t>> replay_into_copy(const ReadableRange& log,
                                                        const DbScan& found,
-                                                       const RevisionLink& replay_start) {
+                                                       const Link& replay_start) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(roll_back(fs_, copy_, replay_start));
     TRUSS_TRY(apply_log(fs_, dir_, copy_, log, replay_start, Index(found.consistent_index),
@@ -409,7 +410,7 @@ Result<Refill> replay_readable_ranges(FileSystem& fs, const DataDir& dir, const 
     }
     if (&range != &readable.back()) TRUSS_TRY(replayer.fill_gaps(std::move(range)));
   }
-  TRUSS_ASSIGN(const DbScan found, scan_db(fs, dir.db, readable.back(), losses));
+  TRUSS_ASSIGN(const DbScan found, scan_db(fs, dir, readable.back(), losses));
   // If the member has received a snapshot, its entries up to that index may never have been
   // committed.
   const Index superseded = superseded_through(evidence);

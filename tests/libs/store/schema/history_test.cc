@@ -37,7 +37,9 @@ MissingHistory missing_of(const std::vector<Put>& puts, std::int64_t compacted =
   auto meta = tx.bucket(bucket_name(BucketId::kMeta)).value().value();
   if (compacted > 0)
     REQUIRE(meta.put(kFinishedCompactKey, RevisionKey({compacted, 0}).view()).has_value());
-  return missing_history(tx).value();
+  MissingHistory missing = missing_history(tx).value();
+  CHECK(missing_revisions(tx).value() == missing.revisions);
+  return missing;
 }
 
 }  // namespace
@@ -54,6 +56,18 @@ TEST_CASE("missing revisions and keys with missing versions are reported") {
   CHECK(missing.keys == std::vector<std::string>{"a", "c"});
   CHECK(missing.key_count == 2);
   CHECK(missing.last == 9);
+}
+
+TEST_CASE("all keys with missing versions are counted once, and the first ones are named") {
+  constexpr std::int64_t kKeys = MissingHistory::kMaxKeys + 5;
+  std::vector<Put> puts;
+  for (std::int64_t n = 0; n < 2 * kKeys; ++n)
+    puts.push_back({n + 2, std::to_string(9999 - n % kKeys), 2, 5});
+  const MissingHistory missing = missing_of(puts);
+  CHECK(missing.key_count == kKeys);
+  REQUIRE(missing.keys.size() == MissingHistory::kMaxKeys);
+  CHECK(missing.keys.front() == "8995");
+  CHECK(missing.keys.back() == "9994");
 }
 
 TEST_CASE("revision keys in a message are shown as revisions, and other keys are unchanged") {

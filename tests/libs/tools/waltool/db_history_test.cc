@@ -6,10 +6,12 @@
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
+#include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 #include "truss/test_support/artefacts.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/waltool/judge.h"
+#include "truss/waltool/value_check.h"
 
 using namespace truss;
 
@@ -29,6 +31,20 @@ struct PlainPuts {
     for (const std::int64_t revision : revisions)
       REQUIRE(keys.remove(schema::RevisionKey({revision, 0}).view()));
     REQUIRE(tx.commit());
+  }
+
+  /// Changes the record of `revision`, and returns its original key.
+  std::string change(std::int64_t revision, const auto& edit) {
+    const auto db = bolt::DB::open(files, temp / "m/member/snap/db", {}).value();
+    auto tx = db->begin_write().value();
+    auto keys = tx.bucket(schema::bucket_name(schema::BucketId::kKey)).value().value();
+    const schema::RevisionKey at({revision, 0});
+    auto kv = schema::decode_key_value(keys.get(at.view()).value().value()).value();
+    std::string key(kv.key);
+    edit(kv);
+    REQUIRE(keys.put(at.view(), schema::encode_key_value(kv).view()));
+    REQUIRE(tx.commit());
+    return key;
   }
 
   /// Marks the missing revisions as compacted, as salvage does.
@@ -80,6 +96,23 @@ TEST_CASE("fsck: detects missing revisions in a database whose pages are all val
     CHECK(member.examined().database.error.starts_with(
         "the database has applied entry 74 but does not contain the value that the entry wrote"));
   }
+}
+
+TEST_CASE("values: a record that differs from its put is reported with the names of both") {
+  PlainPuts member;
+  std::string other;
+  const std::string changed = member.change(20, [](auto& kv) { kv.value = "changed"; });
+  const std::string renamed =
+      member.change(30, [&](auto& kv) { kv.key = other.assign(kv.key.size(), '?'); });
+  const auto dir = waltool::locate(member.files, member.temp / "m").value();
+  const auto values = waltool::compare_values(member.files, dir, member.examined()).value();
+  REQUIRE(values.wrong.size() == 2);
+  CHECK(values.wrong[0].revision == 20);
+  CHECK(values.wrong[0].key == changed);
+  CHECK(values.wrong[0].logged_key == changed);
+  CHECK(values.wrong[1].revision == 30);
+  CHECK(values.wrong[1].key == other);
+  CHECK(values.wrong[1].logged_key == renamed);
 }
 
 TEST_CASE("fsck: does not promise a repair that would leave revisions missing") {

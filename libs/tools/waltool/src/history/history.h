@@ -1,110 +1,170 @@
 #pragma once
 
-#include <absl/container/inlined_vector.h>
-#include <absl/container/node_hash_map.h>
-
 #include <cstdint>
-#include <deque>
+#include <functional>
 #include <optional>
 #include <span>
-#include <string>
 #include <vector>
 
+#include "history/keys.h"
 #include "request.h"
+#include "truss/bolt/bolt.h"
 #include "truss/mvcc/requests.h"
+#include "truss/schema/revision.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 
 /// A member's recent writes in two forms: the requests in its WAL, and the records in its database.
-/// Only the checksums of values are kept.
+/// Only the fingerprints of keys and the checksums of values are kept.
 namespace truss::waltool::history {
-
-/// The name of a key, and the positions of its records in History::records. Equal keys have the
-/// same address.
-using Key = std::pair<const std::string, absl::InlinedVector<std::size_t, 2>>;
-using Keys = absl::node_hash_map<std::string, Key::second_type>;
-
-/// Returns the size and the checksum of a value.
-std::uint64_t digest_of(ByteView value);
 
 /// A compare or a write in a request.
 struct Step {
   enum class Kind : std::uint8_t { kCompare, kPut, kDelete, kRevoke };
-  Kind kind{};
-  bool on_success = true;    ///< the branch of the outermost transaction
-  bool nested = false;       ///< it also depends on the compares of an inner transaction
-  bool keeps_value = false;  ///< the put has `ignore_value`
-  bool keeps_lease = false;  ///< the put has `ignore_lease`
-  mvcc::CompareTarget target{};
-  mvcc::CompareResult result{};
-  const Key* key = nullptr;
-  const Key* end = nullptr;  ///< null for a single key
-  std::uint64_t digest = 0;
-  std::int64_t number = 0;  ///< a lease, or the operand of a compare
 
-  bool covers(ByteView name) const;
+  std::uint64_t digest = 0;  ///< the size and the checksum of the value
+  std::int64_t number = 0;   ///< a lease, or the operand of a compare
+  KeyId key = 0;             ///< if `is_range`, a position in Keys::ranges; unused for kRevoke
+  Kind kind{};
+  std::uint8_t target = 0;  ///< see compare()
+  std::uint8_t result = 0;
+  bool is_range : 1 = false;
+  bool on_success : 1 = true;    ///< the branch of the outermost transaction
+  bool nested : 1 = false;       ///< it also depends on the compares of an inner transaction
+  bool keeps_value : 1 = false;  ///< the put has `ignore_value`
+  bool keeps_lease : 1 = false;  ///< the put has `ignore_lease`
+
+  mvcc::Compare compare() const {
+    return {.result = static_cast<mvcc::CompareResult>(result),
+            .target = static_cast<mvcc::CompareTarget>(target),
+            .number = number};
+  }
+  /// Whether the step requires a single key's field `field` to equal `number`.
+  bool requires_equal(mvcc::CompareTarget field) const {
+    return kind == Kind::kCompare && compare().target == field &&
+           compare().result == mvcc::CompareResult::kEqual && !is_range;
+  }
+  bool covers(const Keys& keys, ByteView name) const;
   friend bool operator==(const Step&, const Step&) = default;
 };
 
-/// An entry that may change keys. The compares come first.
+/// An entry that may change keys. Without steps, it stands for an entry that may have written
+/// anything.
 struct Request {
   raft::Index index{};
-  absl::InlinedVector<Step, 1> steps{};
+  const Step* first_step = nullptr;
+  std::uint32_t step_count = 0;
   bool under_alarm = false;  ///< an alarm may have been active
   bool may_fail = false;     ///< it may have been rejected, for example for a lease or a permission
+  /// Nothing that the WAL or the database shows can have rejected it: it needs no lease or previous
+  /// record, and no alarm and no change of users follows it. This holds even for a wrong database.
+  bool unhindered = false;
   /// The request repeats the compare-and-swap of the previous entry, so it cannot write.
   bool futile = false;
 
-  bool may_write() const { return !steps.empty() && steps.back().kind != Step::Kind::kCompare; }
-  bool conditional() const { return steps.front().kind == Step::Kind::kCompare; }
+  /// The compares come first.
+  std::span<const Step> steps() const { return {first_step, step_count}; }
+  bool conditional() const { return step_count > 0 && first_step->kind == Step::Kind::kCompare; }
+  bool puts_unconditionally() const;
   /// Whether it has created a revision, whatever the keys were.
-  bool always_writes() const;
+  bool always_writes() const { return !may_fail && puts_unconditionally(); }
 };
+using Requests = std::span<const Request>;
 
-/// Describes a request as if there were no alarm, no authentication and no known lease. The steps
-/// point into `keys`.
-Request steps_of(const LoggedRequest& op, Keys& keys);
+/// Appends the steps of `op` to `out`. Returns whether `op` can fail for a reason other than a
+/// lease, an alarm or a permission.
+bool add_steps(const LoggedRequest& op, KeyIndex& keys, std::vector<Step>& out);
 
-/// A record of the bucket `key`.
-struct Record {
-  const Key* key = nullptr;
-  std::int64_t revision = 0;
+/// The numbers in a record besides its revision.
+struct RecordFields {
   std::int64_t create_revision = 0;
   std::int64_t version = 0;
   std::int64_t lease = 0;
-  std::uint64_t digest = 0;
-  bool tombstone = false;
-  bool wrong_mod_revision = false;
+
+  friend bool operator==(const RecordFields&, const RecordFields&) = default;
 };
 
-struct History {
-  /// Older entries are not read.
-  static constexpr std::uint64_t kMaxEntries = 2'000'000;
+/// A record of the bucket `key`.
+struct Record {
+  std::int64_t revision = 0;
+  std::uint64_t digest = 0;
+  KeyId key = 0;
+  std::uint32_t fields : 30 = 0;  ///< see History::fields_of()
+  bool tombstone : 1 = false;
+  bool wrong_mod_revision : 1 = false;
+};
 
-  /// The requests of the consecutive entries up to `applied`, as far back as they are readable.
-  std::deque<Request> requests;
-  std::deque<Request> newer;  ///< those after `applied`
+/// The spans and pointers refer to the vectors of the same History, so it must not be copied.
+struct History {
+  /// Entries that are further from `applied` are not read.
+  static constexpr std::uint64_t kMaxEntries = 2'000'000;
+  /// The size limit of `newest`.
+  static constexpr std::int64_t kMaxNewest = 256;
+
+  History() = default;
+  History(History&&) = default;
+  History& operator=(History&&) = default;
+
+  raft::Index after{};        ///< the entries after this one, up to `applied`, are all readable
+  raft::Index applied{};      ///< the database's consistent index
+  Requests readable;          ///< the requests of those entries
+  Requests requests;          ///< the end of `readable`, after the last entry with unknown effects
+  Requests newer;             ///< the requests after `applied`
   bool complete = false;      ///< `requests` began on an empty database
   bool newer_opaque = false;  ///< an entry after `applied` is missing from `newer`
+  bool near_fault = false;    ///< the segment of the entry `applied` is corrupt before that entry
 
-  raft::Index applied{};
   std::int64_t revision = 1;  ///< after the entry `applied`
   std::int64_t floor = 1;     ///< the records show the exact keys at this revision and later ones
   /// The records that the requests may have created or read, in the order of their revisions.
   std::vector<Record> records;
+  /// The first record of `revision` and of each revision before it, until one has none.
+  std::vector<const Record*> newest;
   std::uint64_t values = 0;  ///< the number of puts in the database, including those left out
+
   Keys keys;
+  KeyNames deleted_names;  ///< of the tombstones, if there are ranges to compare them with
+  KeyGroups records_by_key;
+  KeyGroups puts_by_key;  ///< the puts of `requests` and `newer`, ordered by digest and lease
+  absl::flat_hash_set<KeyId> keeping;  ///< one of those puts has `ignore_value`
+  std::vector<Step> steps;
+  std::vector<Request> all_requests;
+  std::vector<RecordFields> record_fields;
 
   /// Each request creates at most one revision, so none of them has created this one or older ones.
-  std::int64_t horizon() const { return revision - static_cast<std::int64_t>(requests.size()); }
+  std::int64_t horizon() const { return revision - std::ssize(requests); }
+  std::span<const Record> records_of(std::int64_t at) const;
+  RecordFields fields_of(const Record& record) const;
+  /// Returns the positions in `steps` of the puts that have the key and the value of `record`.
+  KeyGroups::Positions puts_of(const Record& record) const;
   /// Returns the put that `key` had at the revision `at`, or null. `at` is at least `floor`.
-  const Record* live(const Key& key, std::int64_t at) const;
+  const Record* live(KeyId key, std::int64_t at) const;
   /// Returns whether all compares of `request` hold at the revision `at`, or nullopt if the records
   /// cannot show that.
   std::optional<bool> succeeds(const Request& request, std::int64_t at) const;
 };
 
-/// Reads `dir.wal` and `dir.db` without a lock. *Errors:* kCorruption for the database; I/O.
+/// Reads `dir.wal` and `dir.db` without a lock, and skips the entries up to `after`.
+/// *Errors:* kCorruption for the database; I/O.
+Result<History> read_history(FileSystem& fs, const DataDir& dir, raft::Index after);
+/// Skips the bootstrap entries of a restored cluster, and those that a leader's snapshot replaced.
 Result<History> read_history(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
+/// Treats exactly the entries `range` as applied, for a database whose consistent index is in
+/// doubt. Only the steps and the records of the result are reliable.
+Result<History> read_history(FileSystem& fs, const DataDir& dir, IndexRange range);
+
+/// Reads the files again for the names of the keys `wanted`. *Errors:* those of read_history().
+Result<KeyNames> read_names(FileSystem& fs, const DataDir& dir, const Keys& keys,
+                            std::span<const KeyId> wanted);
+
+using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const bolt::KeyValue&)>;
+
+/// Calls `visit` for each record whose revision is `from` or later.
+Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
+/// Calls `visit` for each record of the database `path`, without a lock.
+Result<> each_record(FileSystem& fs, const std::string& path, const RecordVisit& visit);
+
+/// Returns the size and the checksum of a value.
+std::uint64_t digest_of(ByteView value);
 
 }  // namespace truss::waltool::history

@@ -1,39 +1,59 @@
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "history/history.h"
-#include "replay_start.h"
-#include "truss/apply/log_request.h"
+#include "truss/common/check.h"
 #include "truss/raft/codec.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/history.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
-#include "truss/waltool/evidence.h"
 #include "truss/waltool/history_match.h"
+#include "truss/waltool/operation.h"
 
-// Implements read_history() in four steps:
+// Implements read_history() in five steps, which read each file once:
 // 1. read_position() reads the database's consistent index, revision, alarms and leases.
-// 2. find_start() scans the WAL for the oldest entry from which all requests are known.
-// 3. add() converts each later entry into a Request.
-// 4. read_records() reads the records that those requests may have created or read.
+// 2. read_entries() converts the WAL's entries into Requests.
+// 3. select_requests() leaves out those before a gap, and mark_obstacles() finds those that may
+//    have been rejected.
+// 4. read_records() reads the records that the requests may have created or read.
+// 5. group_by_key() indexes the puts and the records.
 namespace truss::waltool::history {
 namespace {
+
+/// After --force-new-cluster, a database may have applied this many entries that its WAL has
+/// discarded. etcd also skips the new entries that have their indexes.
+constexpr std::uint64_t kMaxDiscarded = 64;
+/// The most steps and records that the 30 bits of Record::fields can count.
+constexpr std::size_t kMaxElements = (1 << 30) - 1;
+
+struct AuthSwitch {
+  bool enables = false;
+};
+/// An entry that changes which later requests are rejected.
+struct ObstacleChange {
+  raft::Index index;
+  std::variant<apply::AlarmRequest, apply::LeaseGrantRequest, apply::LeaseRevokeRequest, AuthSwitch>
+      op;
+};
 
 /// The state that can make the applier reject a request, at one point of the log: authentication,
 /// alarms and missing leases. If the state is uncertain, a rejection is assumed to be possible.
 struct Obstacles {
   bool auth = false;
   std::set<apply::AlarmMember> alarms{};
-  std::set<std::int64_t> leases{};  ///< these certainly exist
+  absl::flat_hash_set<std::int64_t> leases{};  ///< these certainly exist
 
   /// Widens the state so that it is also valid before `op`. The order of the calls does not matter.
   void rewind(const apply::AlarmRequest& op) {
     if (op.action == apply::AlarmAction::kDeactivate) alarms.insert(op.alarm);
   }
   void rewind(const apply::LeaseGrantRequest& op) { leases.erase(op.id); }
-  void rewind(const auth::Request& op) { auth |= std::holds_alternative<auth::DisableRequest>(op); }
-  void rewind(const auto&) {}
+  void rewind(const apply::LeaseRevokeRequest&) {}
+  void rewind(AuthSwitch op) { auth |= !op.enables; }
 
   void advance(const apply::AlarmRequest& op) {
     if (op.action == apply::AlarmAction::kActivate) alarms.insert(op.alarm);
@@ -43,118 +63,64 @@ struct Obstacles {
     if (alarms.empty() && op.ttl_seconds <= lease::kMaxTtl) leases.insert(op.id);
   }
   void advance(const apply::LeaseRevokeRequest& op) { leases.erase(op.id); }
-  void advance(const auth::Request& op) { auth |= std::holds_alternative<auth::EnableRequest>(op); }
-  void advance(const auto&) {}
+  void advance(AuthSwitch op) { auth |= op.enables; }
 };
 
-/// Lists the steps of an operation.
-struct StepCollector {
-  Keys& keys;
-  const Obstacles& obstacles;
-  Request& out;
-  int depth = 0;
-  bool on_success = true;
-
-  const Key* intern(ByteView name) const { return &*keys.try_emplace(std::string(name)).first; }
-  void add(Step step, ByteView key, ByteView end = {}) const {
-    step.on_success = on_success;
-    step.nested = depth > 1;
-    step.key = intern(key);
-    if (!end.empty()) step.end = intern(end);
-    out.may_fail |= step.nested;
-    out.steps.push_back(step);
-  }
-  void operator()(const mvcc::PutRequest& put) const {
-    const auto lease = static_cast<std::int64_t>(put.lease);
-    out.may_fail |=
-        put.ignore_value || put.ignore_lease || (lease != 0 && !obstacles.leases.contains(lease));
-    add({.kind = Step::Kind::kPut,
-         .keeps_value = put.ignore_value,
-         .keeps_lease = put.ignore_lease,
-         .digest = digest_of(put.value),
-         .number = lease},
-        put.key);
-  }
-  void operator()(const mvcc::DeleteRangeRequest& op) const {
-    add({.kind = Step::Kind::kDelete}, op.key, op.range_end);
-  }
-  void operator()(const apply::LeaseRevokeRequest& op) const {
-    if (op.id != 0) add({.kind = Step::Kind::kRevoke, .number = op.id}, {});
-  }
-  void operator()(const mvcc::RangeRequest& op) const { out.may_fail |= op.revision != 0; }
-  void operator()(const mvcc::TxnRequest& txn) const {
-    for (const mvcc::Compare& c : txn.compare) {
-      if (depth > 0) break;
-      add({.kind = Step::Kind::kCompare,
-           .target = c.target,
-           .result = c.result,
-           .digest = digest_of(c.value),
-           .number = c.number},
-          c.key, c.range_end);
-    }
-    for (const bool success : {true, false}) {
-      const StepCollector branch{keys, obstacles, out, depth + 1, depth > 0 ? on_success : success};
-      for (const mvcc::RequestOp& op : success ? txn.success : txn.failure)
-        std::visit(branch, op.op);
-    }
-  }
-  void operator()(const auto&) const {}
-};
-
-/// Decodes the entry's request, which is empty if the entry cannot change keys. Returns nullopt if
-/// the effects are unknown: the entry cannot be decoded, or it comes from --force-new-cluster,
-/// which may have discarded the entries before it.
-std::optional<apply::LogRequest> transparent_request(const LogEntry& entry) {
-  if (entry.type != raft::EntryType::kNormal) {
-    if (raft::decode_conf_change(entry.data).map(is_forced).value_or(true)) return std::nullopt;
-    return apply::LogRequest();
-  }
-  if (entry.data.empty()) return apply::LogRequest();
-  auto request = apply::decode_log_request(entry.data);
-  if (!request || std::holds_alternative<apply::DeepTxn>(request->op)) return std::nullopt;
-  return *std::move(request);
-}
+bool needs_lease(const Step& step) { return step.kind == Step::Kind::kPut && step.number != 0; }
 
 /// Whether the request only puts a key if that key has a certain revision, as Kubernetes does.
 bool is_compare_and_swap(const Request& request) {
-  if (request.steps.size() != 2 || !request.conditional()) return false;
-  const Step& compare = request.steps[0];
-  const Step& put = request.steps[1];
-  return compare.target == mvcc::CompareTarget::kMod &&
-         compare.result == mvcc::CompareResult::kEqual && compare.end == nullptr &&
-         put.kind == Step::Kind::kPut && put.key == compare.key && put.on_success && !put.nested;
+  if (request.step_count != 2) return false;
+  const Step& compare = request.steps()[0];
+  const Step& put = request.steps()[1];
+  return compare.requires_equal(mvcc::CompareTarget::kMod) && put.kind == Step::Kind::kPut &&
+         put.key == compare.key && put.on_success && !put.nested;
+}
+
+/// Whether the fault makes a record unreadable, as opposed to one that contradicts the others.
+bool breaks_record(const Fault& fault) {
+  using enum FaultKind;
+  return fault.kind != kBadType && fault.kind != kMissingEntries && fault.kind != kBrokenChain &&
+         fault.kind != kMissingSegment && fault.kind != kReorderedSegment;
+}
+
+Result<> with_tx(FileSystem& fs, const std::string& path,
+                 const std::function<Result<>(bolt::Tx&)>& body) {
+  tool::UnlockedFiles files(fs);
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(files, path, {.read_only = true, .low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  return body(tx);
 }
 
 class HistoryReader {
  public:
-  HistoryReader(FileSystem& fs, const DataDir& dir) : fs_(fs), dir_(dir) {}
+  /// \param last  if it is set, it replaces the consistent index, and no entry counts as unreadable
+  HistoryReader(FileSystem& fs, const DataDir& dir, raft::Index after,
+                std::optional<raft::Index> last)
+      : fs_(fs), dir_(dir), last_(last), skipped_(after) {}
 
   /// The database is opened twice, because a running member soon reuses a transaction's pages.
-  Result<History> read(const Evidence& evidence) {
-    TRUSS_TRY(with_db(&HistoryReader::read_position));
-    TRUSS_TRY(find_start(evidence));
-    TRUSS_TRY(each_entry(fs_, dir_, [&](const LogEntry& entry) {
-      if (entry.index > start_) add(entry);
-      return past_.newer.size() < History::kMaxEntries;
-    }));
-    past_.newer_opaque |= past_.newer.size() == History::kMaxEntries;
-    TRUSS_TRY(with_db(&HistoryReader::read_records));
+  Result<History> read() {
+    TRUSS_TRY(with_tx(fs_, dir_.db, [&](bolt::Tx& tx) { return read_position(tx); }));
+    TRUSS_TRY(read_entries());
+    select_requests();
+    mark_obstacles();
+    TRUSS_TRY(with_tx(fs_, dir_.db, [&](bolt::Tx& tx) { return read_records(tx); }));
+    if (std::max(past_.steps.size(), past_.records.size()) > kMaxElements)
+      return fail(Code::kResourceExhausted, dir_.db + ": there are too many writes to compare");
+    keys_.reset();
+    group_by_key();
     return std::move(past_);
   }
 
  private:
-  Result<> with_db(Result<> (HistoryReader::*step)(bolt::Tx&)) {
-    tool::UnlockedFiles files(fs_);
-    TRUSS_ASSIGN(const auto db,
-                 bolt::DB::open(files, dir_.db, {.read_only = true, .low_memory = true}));
-    TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-    return (this->*step)(tx);
-  }
-
   Result<> read_position(bolt::Tx& tx) {
     TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
-    past_.applied = raft::Index(meta.consistent_index);
+    past_.applied = last_.value_or(raft::Index(meta.consistent_index));
     TRUSS_ASSIGN(past_.revision, schema::current_revision(tx));
+    if (last_) return {};
+    skipped_ =
+        std::max(skipped_, past_.applied - std::min(past_.applied.value(), History::kMaxEntries));
     TRUSS_ASSIGN(obstacles_.auth, schema::read_auth_enabled(tx));
     TRUSS_ASSIGN(const auto alarms, schema::read_alarms(tx));
     for (const schema::Alarm& alarm : alarms)
@@ -162,63 +128,167 @@ class HistoryReader {
           {raft::NodeId(alarm.member_id), static_cast<apply::AlarmType>(alarm.type)});
     TRUSS_ASSIGN(const auto leases, schema::read_leases(tx));
     for (const schema::LeaseRecord& lease : leases) obstacles_.leases.insert(lease.id);
+    if (obstacles_.auth || !alarms.empty()) hindered_ = hindered_newer_ = raft::Index(UINT64_MAX);
     return {};
   }
 
-  /// Finds the entry after which the log is known without a gap, and the obstacles at that entry.
-  Result<> find_start(const Evidence& evidence) {
-    // After --force-new-cluster, etcd skips new entries whose indexes its database already has.
-    constexpr std::uint64_t kMaxSkipped = 64;
-    const raft::Index applied = past_.applied;
-    // Skip the bootstrap entries of a restored cluster, and those that a leader's snapshot
-    // replaced.
-    start_ = std::max({founded_through(evidence), superseded_through(evidence),
-                       applied - std::min(applied.value(), History::kMaxEntries)});
-    raft::Index last{};
+  Result<> read_entries() {
+    past_.after = skipped_ = std::min(skipped_, past_.applied);
+    // Unused capacity takes no memory, whereas growing would copy the elements.
+    const std::size_t expected =
+        std::min(past_.applied.value() - skipped_.value(), History::kMaxEntries);
+    past_.all_requests.reserve(expected + 1024);
+    past_.steps.reserve(2 * expected + 1024);
+    raft::Index previous{};
+    std::optional<std::size_t> corrupt_segment;
     const auto take = [&](const ScannedRecord& scanned) {
       const auto entry = scanned.record.type == wal::RecordType::kEntry
                              ? peek_entry(scanned.record.data)
                              : std::nullopt;
       if (!entry) return;
       const raft::Index index = entry->head.index;
-      const auto request =
-          transparent_request({index, entry->head.term, entry->head.type, entry->data});
-      if (request) std::visit([&](const auto& op) { obstacles_.rewind(op); }, request->op);
-      if (index > applied) return;
-      if (index > last + 1) start_ = std::max(start_, index - 1);
-      last = index;
-      if (!request || scanned.trust != Trust::kGood) start_ = std::max(start_, index);
-      if (!request) doubtful_through_ = index + kMaxSkipped;
+      drop_from(index);
+      add({index, entry->head.term, entry->head.type, entry->data});
+      if (index > past_.applied || last_) return;
+      if (index > previous + 1) past_.after = std::max(past_.after, index - 1);
+      if (scanned.trust != Trust::kGood) past_.after = std::max(past_.after, index);
+      past_.near_fault = corrupt_segment == scanned.segment;
+      previous = index;
+    };
+    const auto note = [&](const Fault& fault) {
+      if (breaks_record(fault)) corrupt_segment = fault.segment;
     };
     TRUSS_ASSIGN(const auto names, segments_of(fs_, dir_.wal));
-    TRUSS_TRY(scan(fs_, dir_.wal, names, {take, [](const Fault&) {}, {}}));
-    if (last != applied || start_ > applied) start_ = applied;
-    past_.complete = start_ == raft::Index(0) && (applied > start_ || past_.revision == 1);
-    if (past_.complete) obstacles_ = {};
+    TRUSS_TRY(scan(fs_, dir_.wal, names, {take, note, {}}));
+    if (!last_ && previous != past_.applied) past_.after = past_.applied;
     return {};
   }
 
+  /// An entry replaces the earlier ones from its index on.
+  void drop_from(raft::Index index) {
+    std::vector<Request>& requests = past_.all_requests;
+    for (; !requests.empty() && requests.back().index >= index; requests.pop_back())
+      past_.steps.resize(past_.steps.size() - requests.back().step_count);
+    while (!changes_.empty() && changes_.back().index >= index) changes_.pop_back();
+    if (first_opaque_newer_ && *first_opaque_newer_ >= index) first_opaque_newer_.reset();
+  }
+
   void add(const LogEntry& entry) {
-    const auto logged = transparent_request(entry);
-    past_.newer_opaque |= !logged;
-    if (!logged) return;
-    Request request{.index = entry.index, .under_alarm = !obstacles_.alarms.empty()};
-    request.may_fail = request.under_alarm || obstacles_.auth || entry.index <= doubtful_through_;
-    std::visit(StepCollector{past_.keys, obstacles_, request}, logged->op);
-    std::visit([&](const auto& op) { obstacles_.advance(op); }, logged->op);
-    if (!request.may_write()) return;
-    // An immediate repetition of a compare-and-swap is `futile`: it cannot write.
-    if (!past_.requests.empty() && !obstacles_.auth && is_compare_and_swap(request)) {
-      const Request& previous = past_.requests.back();
-      request.futile = previous.index + 1 == entry.index && previous.steps == request.steps &&
-                       previous.may_fail == request.may_fail;
+    if (entry.index <= skipped_ || (last_ && entry.index > *last_)) return;
+    if (entry.type != raft::EntryType::kNormal) {
+      const auto change = raft::decode_conf_change(entry.data);
+      if (!change || is_forced(*change)) add_opaque(entry.index, change ? kMaxDiscarded : 0);
+      return;
     }
-    (entry.index <= past_.applied ? past_.requests : past_.newer).push_back(std::move(request));
+    if (entry.data.empty()) return;
+    const auto logged = apply::decode_log_request(entry.data);
+    if (!logged || std::holds_alternative<apply::DeepTxn>(logged->op))
+      return add_opaque(entry.index, logged ? 1 : 0);
+    std::visit([&](const auto& op) { note_change(entry.index, op); }, logged->op);
+    if (entry.index > past_.applied + History::kMaxEntries) return add_opaque(entry.index, 0);
+    const std::size_t before = past_.steps.size();
+    const bool may_fail = add_steps(logged->op, *keys_, past_.steps);
+    const auto count = static_cast<std::uint32_t>(past_.steps.size() - before);
+    if (count > 0 && past_.steps.back().kind != Step::Kind::kCompare) {
+      past_.all_requests.push_back(
+          {.index = entry.index, .step_count = count, .may_fail = may_fail});
+    } else {
+      past_.steps.resize(before);
+    }
+  }
+
+  /// Adds an entry with unknown effects, which may have created up to `revisions` revisions.
+  void add_opaque(raft::Index index, std::size_t revisions) {
+    if (index > past_.applied) {
+      first_opaque_newer_ = first_opaque_newer_.value_or(index);
+    } else if (!last_) {
+      last_opaque_ = std::max(last_opaque_, index);
+      past_.all_requests.insert(past_.all_requests.end(), revisions, {.index = index});
+    }
+  }
+
+  void add_change(const ObstacleChange& change) {
+    std::visit([&](const auto& op) { obstacles_.rewind(op); }, change.op);
+    changes_.push_back(change);
+  }
+  /// Notes an entry that changes alarms, users or roles. etcd 3.4 stores the removal of an alarm
+  /// without advancing its consistent index, so entries shortly after `applied` count too.
+  void hinder_through(raft::Index index) {
+    constexpr std::uint64_t kLookAhead = 1024;
+    if (index <= past_.applied + kLookAhead) hindered_ = std::max(hindered_, index);
+    hindered_newer_ = std::max(hindered_newer_, index);
+  }
+  void note_change(raft::Index index, const apply::AlarmRequest& op) {
+    if (op.action != apply::AlarmAction::kGet) hinder_through(index);
+    add_change({index, op});
+  }
+  void note_change(raft::Index index, const auth::Request& op) {
+    hinder_through(index);
+    const bool enables = std::holds_alternative<auth::EnableRequest>(op);
+    if (enables || std::holds_alternative<auth::DisableRequest>(op))
+      add_change({index, AuthSwitch{enables}});
+  }
+  void note_change(raft::Index at, const apply::LeaseGrantRequest& op) { add_change({at, op}); }
+  void note_change(raft::Index at, const apply::LeaseRevokeRequest& op) { add_change({at, op}); }
+  void note_change(raft::Index, const auto&) {}
+
+  /// The entry after which all effects are known.
+  raft::Index start() const { return std::max(past_.after, last_opaque_); }
+
+  void select_requests() {
+    const Step* step = past_.steps.data();
+    for (Request& request : past_.all_requests) {
+      request.first_step = std::exchange(step, step + request.step_count);
+      request.unhindered =
+          !request.may_fail && std::ranges::none_of(request.steps(), needs_lease) &&
+          request.index > (request.index > past_.applied ? hindered_newer_ : hindered_);
+    }
+    const auto after = [&](raft::Index index) {
+      return std::ranges::upper_bound(past_.all_requests, index, {}, &Request::index);
+    };
+    past_.readable = {after(past_.after), after(past_.applied)};
+    past_.requests = {after(start()), after(past_.applied)};
+    past_.newer = {after(past_.applied), past_.all_requests.end()};
+    past_.newer_opaque = first_opaque_newer_.has_value();
+    past_.complete = start() == raft::Index(0) && (past_.applied > start() || past_.revision == 1);
+  }
+
+  /// Returns `past_.requests` and `past_.newer`.
+  std::span<Request> known_requests() {
+    return std::span(past_.all_requests).last(past_.requests.size() + past_.newer.size());
+  }
+
+  void mark_obstacles() {
+    if (past_.complete) obstacles_ = {};
+    const raft::Index doubtful =
+        last_opaque_ > raft::Index(0) ? last_opaque_ + kMaxDiscarded : last_opaque_;
+    const auto lacks_lease = [&](const Step& step) {
+      return needs_lease(step) && !obstacles_.leases.contains(step.number);
+    };
+    auto change = std::ranges::upper_bound(changes_, start(), {}, &ObstacleChange::index);
+    const Request* previous = nullptr;
+    for (Request& request : known_requests()) {
+      for (; change != changes_.end() && change->index < request.index; ++change)
+        std::visit([&](const auto& op) { obstacles_.advance(op); }, change->op);
+      request.under_alarm = !obstacles_.alarms.empty();
+      request.may_fail |= request.under_alarm || obstacles_.auth || request.index <= doubtful ||
+                          std::ranges::any_of(request.steps(), lacks_lease);
+      request.futile = previous != nullptr && !obstacles_.auth && is_compare_and_swap(request) &&
+                       previous->index + 1 == request.index &&
+                       previous->may_fail == request.may_fail &&
+                       std::ranges::equal(previous->steps(), request.steps());
+      previous = &request;
+    }
+    changes_ = std::vector<ObstacleChange>();
   }
 
   Result<> read_records(bolt::Tx& tx) {
     TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
     past_.floor = std::max(past_.floor, meta.compacted().value_or(0));
+    const std::int64_t old =
+        past_.revision - std::max<std::int64_t>(std::ssize(past_.readable), History::kMaxNewest);
+    past_.records.reserve(2 * past_.steps.size());
+    past_.record_fields.reserve(2 * past_.steps.size());
     return each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
       const std::int64_t revision = at.revision.main;
       if (pair.value.empty() || revision > past_.revision) return {};
@@ -226,36 +296,117 @@ class HistoryReader {
         return fail(Code::kCorruption, dir_.db + ": the revisions are out of order");
       TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
       if (!at.tombstone) ++past_.values;
-      std::string name(kv.key);
       // Skip a record that is older than all requests, unless one can touch it by key or by lease.
-      if (revision <= past_.horizon() && kv.lease == 0 && !past_.keys.contains(name)) return {};
-      Key& key = *past_.keys.try_emplace(std::move(name)).first;
-      key.second.push_back(past_.records.size());
-      past_.records.push_back({&key, revision, kv.create_revision, kv.version, kv.lease,
-                               digest_of(kv.value), at.tombstone,
-                               !at.tombstone && kv.mod_revision != revision});
+      const std::optional<KeyId> key =
+          revision <= old && kv.lease == 0 ? keys_->find(kv.key) : keys_->add(kv.key);
+      if (key) add_record(at, *key, kv);
       return {};
     });
   }
 
+  void add_record(const schema::DecodedRevision& at, KeyId key, const schema::KeyValueView& kv) {
+    Record record{.revision = at.revision.main,
+                  .digest = digest_of(kv.value),
+                  .key = key,
+                  .tombstone = at.tombstone,
+                  .wrong_mod_revision = !at.tombstone && kv.mod_revision != at.revision.main};
+    const RecordFields fields{kv.create_revision, kv.version, kv.lease};
+    if (fields != past_.fields_of(record)) {
+      past_.record_fields.push_back(fields);
+      record.fields = past_.record_fields.size() & kMaxElements;
+    }
+    past_.records.push_back(record);
+    if (at.tombstone && !past_.keys.ranges.empty()) past_.deleted_names.add(key, kv.key);
+  }
+
+  void group_by_key() {
+    const std::vector<Step>& steps = past_.steps;
+    const Requests known = known_requests();
+    const Step* first = known.empty() ? steps.data() + steps.size() : known.front().first_step;
+    past_.puts_by_key = KeyGroups(past_.keys, steps.size(), [&](std::size_t n) {
+      const Step& step = steps[n];
+      const bool is_put = &step >= first && step.kind == Step::Kind::kPut;
+      if (is_put && step.keeps_value) past_.keeping.insert(step.key);
+      return is_put && !step.keeps_value ? std::optional(step.key) : std::nullopt;
+    });
+    past_.puts_by_key.sort(
+        [&](std::uint32_t n) { return std::pair(steps[n].digest, steps[n].number); });
+    past_.records_by_key = KeyGroups(past_.keys, past_.records.size(),
+                                     [&](std::size_t n) { return past_.records[n].key; });
+    for (std::int64_t at = past_.revision; at > 1 && past_.revision - at < History::kMaxNewest;) {
+      const auto records = past_.records_of(at--);
+      if (records.empty()) break;
+      past_.newest.push_back(&records.front());
+    }
+  }
+
   FileSystem& fs_;
   const DataDir& dir_;
+  const std::optional<raft::Index> last_;
+  raft::Index skipped_;  ///< the entries up to this one are not decoded
   History past_;
+  std::optional<KeyIndex> keys_{std::in_place, past_.keys};
   Obstacles obstacles_;
-  raft::Index start_{};
-  raft::Index doubtful_through_{};  ///< the requests up to this index may have been skipped
+  std::vector<ObstacleChange> changes_;
+  raft::Index hindered_{};        ///< no applied request up to this index is `unhindered`
+  raft::Index hindered_newer_{};  ///< the same for the requests after `applied`
+  raft::Index last_opaque_{};     ///< the last applied entry with unknown effects
+  std::optional<raft::Index> first_opaque_newer_;
 };
 
 }  // namespace
 
-Request steps_of(const LoggedRequest& op, Keys& keys) {
-  Request request;
-  std::visit(StepCollector{keys, Obstacles(), request}, op);
-  return request;
+Result<History> read_history(FileSystem& fs, const DataDir& dir, raft::Index after) {
+  return HistoryReader(fs, dir, after, std::nullopt).read();
 }
 
 Result<History> read_history(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
-  return HistoryReader(fs, dir).read(evidence);
+  return read_history(fs, dir, std::max(founded_through(evidence), superseded_through(evidence)));
+}
+
+Result<History> read_history(FileSystem& fs, const DataDir& dir, IndexRange range) {
+  TRUSS_CHECK(range.first > raft::Index(0) && range.first <= range.last);
+  return HistoryReader(fs, dir, range.first - 1, range.last).read();
+}
+
+Result<KeyNames> read_names(FileSystem& fs, const DataDir& dir, const Keys& keys,
+                            std::span<const KeyId> wanted) {
+  absl::flat_hash_map<schema::Fingerprint, KeyId, schema::FingerprintHash> missing;
+  for (const KeyId key : wanted) missing.emplace(keys.fingerprints[key], key);
+  KeyNames out;
+  const auto offer = [&](ByteView name) {
+    if (const auto found = missing.extract(schema::fingerprint(name)))
+      out.add(found.mapped(), name);
+  };
+  if (missing.empty()) return out;
+  TRUSS_TRY(each_record(fs, dir.db, [&](const auto&, const bolt::KeyValue& pair) -> Result<> {
+    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
+    offer(kv.key);
+    return {};
+  }));
+  if (missing.empty()) return out;
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    for (const Touch& touch : decode_operation(entry.type, entry.data).touches) offer(touch.key);
+    return !missing.empty();
+  }));
+  return out;
+}
+
+Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) {
+  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  if (!keys) return {};
+  bolt::Cursor cursor = keys->cursor();
+  TRUSS_ASSIGN(auto pair, cursor.seek(schema::RevisionKey({from, 0}).view()));
+  while (pair) {
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
+    TRUSS_TRY(visit(at, *pair));
+    TRUSS_ASSIGN(pair, cursor.next());
+  }
+  return {};
+}
+
+Result<> each_record(FileSystem& fs, const std::string& path, const RecordVisit& visit) {
+  return with_tx(fs, path, [&](bolt::Tx& tx) { return each_record(tx, 0, visit); });
 }
 
 }  // namespace truss::waltool::history

@@ -35,9 +35,11 @@ struct MissingHistory {
   bool whole() const { return revisions.empty() && key_count == 0; }
 };
 
-/// Finds the gaps by scanning the `key` bucket once. Holds every key in memory.
+/// Finds the gaps by scanning the `key` bucket once. Holds a fingerprint of every key in memory.
 /// Errors: kCorruption. Thread: the transaction's.
 Result<MissingHistory> missing_history(bolt::Tx& tx);
+/// Finds only MissingHistory::revisions, which needs no memory for keys. Errors: the same.
+Result<std::vector<RevisionRange>> missing_revisions(bolt::Tx& tx);
 
 /// Marks the database as compacted up to the last missing revision. A client that reads or watches
 /// from an earlier revision then gets a compaction error instead of incomplete data. No records are

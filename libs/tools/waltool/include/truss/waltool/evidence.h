@@ -65,6 +65,8 @@ struct Examination {
   bool lacks_checksums = false;
   /// Says which values neither a checksum nor the WAL has verified; empty if there are none.
   std::string unchecked{};
+  /// The number of values that the WAL lacks. It is set only if none of the others is wrong.
+  std::optional<std::uint64_t> unchecked_values{};
 };
 
 struct Evidence : recovery::StoredFiles {

@@ -24,8 +24,8 @@ struct KeyEvent {
 };
 
 /// Returns the entries that `filter` accepts and the revocations of the key's leases, in order,
-/// each with the revision of `key` that it created. The result, all revocations and the keys of the
-/// WAL's writes are held in memory. If the database is unreadable, the revisions are left at 0.
+/// each with the revision of `key` that it created. The result, all revocations and a summary of
+/// the WAL's writes are held in memory. If the database is unreadable, the revisions are left at 0.
 /// *Errors:* those of each_entry().
 /// \param progress  called with the number of WAL bytes read so far
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,

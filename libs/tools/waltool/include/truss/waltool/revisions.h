@@ -11,7 +11,7 @@
 #include "truss/waltool/data_dir.h"
 
 /// Relates WAL entries, which have no revision numbers, to the revisions in the member's database.
-/// The functions take no lock, and hold the keys of the WAL's writes in memory.
+/// The functions take no lock, and hold a summary of the WAL's writes in memory.
 namespace truss::waltool {
 
 /// What applying an entry did.

@@ -37,7 +37,7 @@ struct ValueCheck {
 /// Compares the values in `dir.db` with the puts in `dir.wal`. etcd's database has no checksums, so
 /// nothing else on a member reveals a changed value. A value counts as wrong only if the WAL covers
 /// its revision and no put accounts for it, whether or not that put took effect. Takes no lock, and
-/// holds the keys of the WAL's writes in memory. *Errors:* kCorruption; I/O.
+/// holds about 100 bytes for each of the WAL's writes in memory. *Errors:* kCorruption; I/O.
 Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
 
 /// Gives each record with a known `entry` the logged value, in the file `dir.db`, and removes it
