@@ -5,6 +5,7 @@
 #include "number.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/schema/buckets.h"
+#include "truss/schema/history.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/revision.h"
 #include "truss/tool/unlocked_files.h"
@@ -32,12 +33,7 @@ struct ComparedDb {
     TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(*tx));
     applied = raft::Index(meta.consistent_index);
     compacted = meta.compacted().value_or(0);
-    revision = std::max(revision, compacted);
-    if (!keys) return {};
-    TRUSS_ASSIGN(const auto last, keys->cursor().last());
-    if (!last) return {};
-    TRUSS_ASSIGN(const auto at, schema::decode_revision(last->key));
-    revision = std::max(revision, at.revision.main);
+    TRUSS_ASSIGN(revision, schema::current_revision(*tx));
     return {};
   }
 };

@@ -1,22 +1,22 @@
 #include "truss/waltool/newer_entries.h"
 
-#include "truss/apply/log_request.h"
+#include "request.h"
 #include "truss/datadir/data_dir.h"
-#include "truss/raft/codec.h"
 #include "truss/wal/scan.h"
 #include "truss/wal/sync_record.h"
+#include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/wal_tail.h"
 
 namespace truss::waltool {
 namespace {
 
-bool may_change_keys(const raft::Entry& entry) {
-  if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return false;
-  const auto request = apply::decode_log_request(entry.data.view());
-  return request && (std::holds_alternative<mvcc::PutRequest>(request->op) ||
-                     std::holds_alternative<mvcc::DeleteRangeRequest>(request->op) ||
-                     std::holds_alternative<mvcc::TxnRequest>(request->op));
+bool may_change_keys(const LogEntry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return false;
+  const LoggedRequest op = decode_request(entry.data);
+  return std::holds_alternative<mvcc::PutRequest>(op) ||
+         std::holds_alternative<mvcc::DeleteRangeRequest>(op) ||
+         std::holds_alternative<mvcc::TxnRequest>(op);
 }
 
 /// Returns a warning if the WAL has a write after `applied`, or else an empty string. Other entries
@@ -27,14 +27,10 @@ std::string warning_of_newer_writes(FileSystem& fs, const std::string& wal_dir,
   if (!names) return {};
   while (names->size() > 1 && (*names)[1].first_index <= applied) names->erase(names->begin());
   raft::Index first;  // the index of the first write after `applied`, or 0
-  const auto on_record = [&](const wal::inspect::ScannedRecord& scanned) {
-    if (scanned.record.type != wal::RecordType::kEntry) return;
-    const auto entry = raft::decode_entry(scanned.record.data);
-    // An entry replaces the earlier ones from its index on.
-    if (!entry || (first != raft::Index() && entry->index > first)) return;
-    first = entry->index > applied && may_change_keys(*entry) ? entry->index : raft::Index();
-  };
-  (void)wal::inspect::scan(fs, wal_dir, *names, {on_record, [](const wal::inspect::Fault&) {}, {}});
+  (void)each_entry_of(fs, {.wal = wal_dir}, *names, [&](const LogEntry& entry) {
+    if (entry.index > applied && may_change_keys(entry)) first = entry.index;
+    return first == raft::Index();
+  });
   if (first == raft::Index()) return {};
   return "the database lacks the log entries from " + std::to_string(first.value()) +
          " on, which are only in the member's WAL and may be acknowledged writes";
