@@ -197,7 +197,10 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
   const auto values =
       found.past ? compare_values(files, dir, *found.past) : compare_values(files, dir, evidence);
   const bool compared = values && !found.watch->moved_on();
-  if (compared && values->wrong.empty()) evidence.examination.unchecked_values = values->unchecked;
+  if (compared && values->wrong.empty()) {
+    evidence.examination.unchecked_values = values->unchecked;
+    evidence.examination.has_last_write = values->has_last_write;
+  }
   evidence.examination.lacks_checksums = choice && !choice->meta.root_checksum;
   if (evidence.examination.lacks_checksums && (!compared || values->unchecked > 0)) {
     evidence.examination.unchecked =

@@ -94,7 +94,10 @@ Result<DbScan> scan_db(FileSystem& fs, const DataDir& dir, const ReadableRange& 
   }
   TRUSS_ASSIGN(const auto missing, schema::missing_revisions(tx));
   if (!missing.empty()) out.first_missing = missing.front().first;
-  if (log.first > Index(0)) {
+  const bool may_replay = out.first_missing || !losses.revisions.empty() || losses.guessed_root ||
+                          out.consistent_index == 0 ||
+                          log.puts_within(Index(0), Index(out.consistent_index));
+  if (may_replay && log.first > Index(0)) {
     TRUSS_ASSIGN(const auto past, history::read_history(fs, dir, IndexRange{log.first, log.last}));
     out.links = history::unique_links(past);
   }

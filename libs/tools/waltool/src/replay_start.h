@@ -22,7 +22,7 @@ struct ReadableRange {
   bool founded = false;    ///< the cluster began with a snapshot, whose keys are not in the WAL
   bool auth_used = false;  ///< an entry switches authentication on or off, or logs a user in
   std::vector<raft::Index> auth_changes{};  ///< the entries that may change users or roles
-  std::vector<raft::Index> plain_puts{};    ///< each of these entries created a revision
+  std::vector<raft::Index> plain_puts{};    ///< their revisions may be missing from the database
 
   void add(const LogEntry& entry);
   /// Returns true if an entry in (from, to] is a plain put.
@@ -38,7 +38,7 @@ struct DbScan {
   std::int64_t compacted = 0;
   bool auth = false;
   std::optional<std::int64_t> first_missing;  ///< the first incomplete, uncompacted revision
-  std::vector<history::Link> links;           ///< newest first
+  std::vector<history::Link> links;           ///< newest first; empty if nothing can be missing
 };
 
 /// Returns the newest readable ranges of the entries up to `limit`, in log order. There is at least

@@ -30,6 +30,13 @@ class UnusedPuts {
     if (put != puts.end()) used_[*put] = true;
     return put != puts.end();
   }
+  /// Whether the request has a put, and records have used all puts of that key and value.
+  bool is_used(const history::Request& request) const {
+    return std::ranges::any_of(request.steps(), [&](const history::Step& step) {
+      if (step.kind != history::Step::Kind::kPut || step.keeps_value) return false;
+      return used_[past_.puts_of({.digest = step.digest, .key = step.key}).back()];
+    });
+  }
   void for_each(const auto& visit) const {
     for (history::KeyId key = 0; key < past_.keys.fingerprints.size(); ++key)
       for (const std::uint32_t n : past_.puts_by_key[key])
@@ -211,6 +218,7 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir,
     }
   }
   out.unchecked = past.values - out.equal;
+  out.has_last_write = !past.requests.empty() && unused.is_used(past.requests.back());
   if (past.complete && out.unchecked == 0) {
     TRUSS_ASSIGN(out.wrong_metadata, find_wrong_metadata(fs, dir, past));
   }

@@ -410,6 +410,8 @@ Result<Refill> replay_readable_ranges(FileSystem& fs, const DataDir& dir, const 
     }
     if (&range != &readable.back()) TRUSS_TRY(replayer.fill_gaps(std::move(range)));
   }
+  if (!losses.any && !foreign && !evidence.db_lost() && evidence.examination.has_last_write)
+    readable.back().plain_puts.clear();
   TRUSS_ASSIGN(const DbScan found, scan_db(fs, dir, readable.back(), losses));
   // If the member has received a snapshot, its entries up to that index may never have been
   // committed.

@@ -80,6 +80,7 @@ struct PlainPuts {
 TEST_CASE("fsck: detects missing revisions in a database whose pages are all valid") {
   PlainPuts member;
   CHECK(member.examined().database.error.empty());
+  CHECK(member.examined().examination.has_last_write);
 
   SUBCASE("in the middle") {
     member.lose({20, 21, 22});
@@ -92,6 +93,7 @@ TEST_CASE("fsck: detects missing revisions in a database whose pages are all val
   }
   SUBCASE("at the end, where only the WAL reveals the gap") {
     member.lose({70, 71});
+    CHECK_FALSE(member.examined().examination.has_last_write);
     member.check_forecast();
     CHECK(member.examined().database.error.starts_with(
         "the database has applied entry 74 but does not contain the value that the entry wrote"));

@@ -67,6 +67,7 @@ struct Examination {
   std::string unchecked{};
   /// The number of values that the WAL lacks. It is set only if none of the others is wrong.
   std::optional<std::uint64_t> unchecked_values{};
+  bool has_last_write = false;  ///< see ValueCheck
 };
 
 struct Evidence : recovery::StoredFiles {

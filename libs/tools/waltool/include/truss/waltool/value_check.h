@@ -28,6 +28,8 @@ struct ValueCheck {
   std::vector<WrongRecord> wrong_metadata{};
   /// The rest of the database fits the WAL, so `wrong` shows corruption and not another history.
   bool isolated = false;
+  /// The database has a record of the last applied write, so it has lost no revision at its end.
+  bool has_last_write = false;
 
   /// Describes `wrong`, or else `wrong_metadata`, in one line without values. At least one of the
   /// two must be nonempty.
