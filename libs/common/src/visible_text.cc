@@ -24,10 +24,25 @@ std::string octal_shell_word(std::string_view word) {
   return out + "'";
 }
 
+/// Whether `character`, which is valid UTF-8, belongs to the Arabic script or to an Indic script.
+bool is_spelled_with_joiners(std::string_view character) {
+  return (character >= "\u0620" && character <= "\u06ff") ||
+         (character >= "\u0900" && character <= "\u0dff");
+}
+
+/// Whether `rest` begins with a zero-width joiner or non-joiner that is part of a word's spelling.
+bool is_joiner_in_word(std::string_view previous, std::string_view rest) {
+  if (!rest.starts_with("\u200c") && !rest.starts_with("\u200d")) return false;
+  rest.remove_prefix(utf8_length(rest));
+  return !rest.empty() && is_spelled_with_joiners(previous) &&
+         is_spelled_with_joiners(rest.substr(0, utf8_length(rest)));
+}
+
 }  // namespace
 
 std::string visible_text(std::string_view text) {
   std::string out;
+  std::string_view previous;  // the last character that was not visible ASCII; empty if invalid
   while (true) {
     const std::string_view plain(text.begin(), std::ranges::find_if_not(text, is_visible_ascii));
     out += plain;
@@ -36,7 +51,13 @@ std::string visible_text(std::string_view text) {
     // XML forbids U+FFFE and U+FFFF, so they are escaped like invalid bytes.
     const bool forbidden = text.starts_with("\xef\xbf\xbe") || text.starts_with("\xef\xbf\xbf");
     const std::size_t length = forbidden ? 1 : std::max<std::size_t>(utf8_length(text), 1);
-    append_printable(out, text.substr(0, length));
+    const std::string_view character = text.substr(0, length);
+    if (plain.empty() && is_joiner_in_word(previous, text)) {
+      out += character;
+    } else {
+      append_printable(out, character);
+    }
+    previous = length > 1 ? character : std::string_view();
     text.remove_prefix(length);
   }
 }
