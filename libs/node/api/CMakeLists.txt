@@ -56,6 +56,7 @@ truss_library(api
     src/calls/call_record.cc
     src/calls/rpc_profile.cc
     src/calls/stream_record.cc
+    src/usage/top_prefixes.cc
     src/usage/top_usage.cc
     src/usage/usage_meter.cc
     src/usage/usage_names.cc

@@ -5,8 +5,8 @@
 
 namespace truss::api {
 
-TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage) {
-  if (positions_.size() == capacity_) evict_lighter_half();
+TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage, OnEvict on_evict) {
+  if (positions_.size() == capacity_) evict_lighter_half(on_evict);
   const std::size_t position = positions_.size();
   if (position == entries_.size()) entries_.emplace_back();
   positions_.emplace(hash, static_cast<std::uint32_t>(position));
@@ -20,12 +20,13 @@ TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage) {
 // This is the Space-Saving sketch. A name may have been evicted before, so its true load is at most
 // its counted load plus `earlier_load`. Entries are ranked by that bound. The highest bound among
 // the evicted entries becomes the `earlier_load` of the entries that are inserted later.
-void TopUsage::evict_lighter_half() {
+void TopUsage::evict_lighter_half(OnEvict on_evict) {
   const auto max_load = [](const Entry& entry) { return entry.earlier_load + entry.usage.load(); };
   const std::size_t kept = capacity_ / 2;
   std::ranges::nth_element(entries_, entries_.begin() + static_cast<std::ptrdiff_t>(kept),
                            std::greater(), max_load);
   const std::uint64_t evicted_load = max_load(entries_[kept]);
+  for (const Entry& entry : entries().subspan(kept)) on_evict(entry);
   clear();
   evicted_load_ = evicted_load;
   for (std::uint32_t i = 0; i < kept; ++i) positions_.emplace(entries_[i].hash, i);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/functional/function_ref.h>
 
 #include <cstdint>
 #include <span>
@@ -26,17 +27,20 @@ class TopUsage {
     Usage usage;
   };
 
+  using OnEvict = absl::FunctionRef<void(const Entry&)>;
+
   /// `capacity` is at least 2.
   explicit TopUsage(std::size_t capacity) : capacity_(capacity) {}
 
   /// Adds to the entry of `hash`. A new entry gets its name from `set_name(std::string&)`. The
-  /// memory of evicted entries is reused, so a full sketch rarely allocates.
+  /// memory of evicted entries is reused, so a full sketch rarely allocates. `on_evict` receives
+  /// each entry that is evicted, and must not change this sketch.
   template <class SetName>
-  void add(std::uint64_t hash, const Usage& usage, SetName set_name) {
+  void add(std::uint64_t hash, const Usage& usage, SetName set_name, OnEvict on_evict = discard) {
     if (const auto found = positions_.find(hash); found != positions_.end()) {
       entries_[found->second].usage += usage;
     } else {
-      set_name(insert(hash, usage).name);
+      set_name(insert(hash, usage, on_evict).name);
     }
   }
   void merge(const TopUsage& other);
@@ -47,8 +51,9 @@ class TopUsage {
   std::vector<const Entry*> heaviest(std::size_t count) const;
 
  private:
-  Entry& insert(std::uint64_t hash, const Usage& usage);
-  void evict_lighter_half();
+  static void discard(const Entry&) {}
+  Entry& insert(std::uint64_t hash, const Usage& usage, OnEvict on_evict);
+  void evict_lighter_half(OnEvict on_evict);
 
   std::size_t capacity_;
   std::vector<Entry> entries_;  // those from positions_.size() on are unused

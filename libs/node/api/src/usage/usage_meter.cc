@@ -4,8 +4,6 @@
 
 #include "usage/usage_meter.h"
 
-#include <absl/hash/hash.h>
-
 namespace truss::api {
 namespace {
 
@@ -80,11 +78,9 @@ void UsageMeter::add(MonoTime now, const UsageClient& client, ByteView key, cons
   if (is_unary) period.latency.add(usage.server_time);
   period.clients.add(client.hash(), usage, [&client](std::string& name) { client.encode(name); });
   if (key.empty()) return;
-  const ByteView prefix = usage_prefix(key);
   Usage for_prefix = usage;
   for_prefix.connections = 0;
-  period.prefixes.add(absl::HashOf(hashable(prefix)), for_prefix,
-                      [prefix](std::string& name) { name = prefix; });
+  period.prefixes.add(usage_prefix(key), for_prefix);
 }
 
 void UsageMeter::archive(Period& period, std::int64_t next_slot) {
@@ -140,9 +136,7 @@ UsageWindow UsageMeter::window(const std::vector<Period>& ring, std::size_t coun
   for (const TopUsage::Entry* entry : sum.clients.heaviest(kTopUsageEntries)) {
     out.clients.push_back(UsageClient::decode(entry->name, entry->usage));
   }
-  for (const TopUsage::Entry* entry : sum.prefixes.heaviest(kTopUsageEntries)) {
-    out.prefixes.push_back({entry->name, entry->usage});
-  }
+  out.prefixes = sum.prefixes.heaviest(kTopUsageEntries);
   return out;
 }
 

@@ -11,6 +11,7 @@
 #include "calls/rpc_profile.h"
 #include "truss/api/usage.h"
 #include "usage/latency_counts.h"
+#include "usage/top_prefixes.h"
 #include "usage/top_usage.h"
 #include "usage/usage_names.h"
 
@@ -47,7 +48,7 @@ class UsageMeter {
     Usage total;
     LatencyCounts latency;
     TopUsage clients;
-    TopUsage prefixes;
+    TopPrefixes prefixes;
   };
   static constexpr std::size_t kShardCapacity = 256;
   struct alignas(64) Shard {
