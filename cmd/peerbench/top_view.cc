@@ -125,21 +125,15 @@ std::string members_table(const top::Report& report, bool has_quorum, const TopV
   return render_rows(std::move(rows), 0, view.format) + long_states;
 }
 
-std::string entry_text(const top::Client& client) { return top::client_text(client.identity); }
-
-std::string entry_text(const top::Prefix& prefix) {
-  return prefix.prefix.empty() ? "(no prefix)" : prefix.prefix;
-}
-
 /// The name is the last column, so that long and wide names do not shift the figures. Columns
 /// without any figure are left out to make room for it.
 template <class Entry>
 std::string usage_table(const char* title, const std::vector<Entry>& entries,
                         const top::Usage& total, const TopView& view) {
-  const std::size_t shown = std::min(entries.size(), view.rows);
+  const std::vector<top::UsageRow> listed = top::usage_rows(entries, total, view.rows);
+  const std::size_t shown = listed.size();
   std::vector<std::vector<top::UsageCell>> cells;
-  for (std::size_t i = 0; i < shown; ++i)
-    cells.push_back(top::usage_cells(entries[i].usage, total));
+  for (const top::UsageRow& row : listed) cells.push_back(top::usage_cells(row.usage, total));
   if (cells.empty()) return {};
   TextRows rows(shown + 1);
   for (std::size_t column = 0; column < cells.front().size(); ++column) {
@@ -149,7 +143,7 @@ std::string usage_table(const char* title, const std::vector<Entry>& entries,
     for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(cells[i][column].text);
   }
   rows.front().emplace_back(title);
-  for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(entry_text(entries[i]));
+  for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(listed[i].name);
   const std::size_t name_bytes = drop_columns(
       rows, {"Leases", "Events", "Scanned", "Throttled", "Watches", "In", "Writes", "Time", "Out"},
       36, view);

@@ -53,6 +53,14 @@ TEST_CASE("top drops columns and shortens names to fit a narrow terminal") {
     CHECK(text.find(part) != std::string::npos);
 }
 
+TEST_CASE("top shows the share of the load that its rows do not list") {
+  truss::top::Report report;
+  report.load.last_minute = {
+      60, {.open_watches = 7, .load = 100}, {}, {{"/a/", {.load = 2}}, {"/b/", {.load = 1}}}};
+  CHECK(truss::peerbench::render_top(report, {.rows = 1})
+            .ends_with("  2%  /a/\n 98%  (not listed, or without a key)\n"));
+}
+
 TEST_CASE("top keeps its figures and whole tables on the screen while members are down") {
   namespace top = truss::top;
   using truss::tool::Format;

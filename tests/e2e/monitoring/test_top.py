@@ -132,6 +132,14 @@ def test_the_views_need_no_flag_and_the_page_says_which_it_needs(lab):
     assert member.http("/top").status == 404
 
 
+def test_the_page_reads_no_key(lab):
+    member = lab.member(TRUSS, "--enable-ui")
+    member.put("/some/key")
+    before = member.metrics()["etcd_mvcc_range_total"]
+    assert member.http("/ui").status == 200
+    assert member.metrics()["etcd_mvcc_range_total"] == before
+
+
 def test_only_a_user_who_may_read_every_key_gets_a_report(lab):
     member = lab.member(tls=lab.mutual_tls)
     tls = member.client_tls.flags

@@ -117,6 +117,13 @@ class TestStatusPage:
         member.enable_auth("right")
         assert "payroll" in status_page(metrics, "root", "right").text
 
+    def test_a_user_without_the_permission_is_asked_for_another_login(self, with_users):
+        member, metrics = with_users
+        member.call("auth/user/add", name="dave", password="right")
+        member.put("/payroll/a", "1")
+        response = status_page(metrics, "dave", "right")
+        assert response.status == 401 and "Basic" in response.headers["WWW-Authenticate"] and "payroll" not in response.text
+
     @pytest.mark.parametrize("name, reason", [("root", "authentication failed"), ("carol", "no password user")])
     def test_failed_logins_are_logged(self, with_users, name, reason):
         member, metrics = with_users

@@ -6,7 +6,10 @@ truss_library(ui
     src/findings.cc
     src/history.cc
     src/html.cc
-    src/key_groups.cc
+    src/members.cc
+    src/network_findings.cc
+    src/round_trips.cc
+    src/space_findings.cc
     src/page.cc
     src/ui.cc
     src/cluster_sections.cc
@@ -15,4 +18,4 @@ truss_library(ui
     src/events.cc
     src/survey.cc
   PUBLIC common net cluster server api top
-  PRIVATE auth peer)
+  PRIVATE auth peer OpenSSL::Crypto)

@@ -1,5 +1,5 @@
 truss_test(ui
-  SOURCES admission_test.cc history_test.cc key_groups_test.cc page_test.cc
+  SOURCES admission_test.cc history_test.cc findings_test.cc page_test.cc
     cluster_view_test.cc events_test.cc noisy_test.cc survey_test.cc
   LINK ui top net auth mvcc schema bolt common common_testing)
 target_include_directories(tests-ui PRIVATE ${PROJECT_SOURCE_DIR}/libs/node/status/ui/src)

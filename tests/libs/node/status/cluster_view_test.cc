@@ -80,6 +80,26 @@ TEST_CASE_FIXTURE(ThreeMembers, "the loads of the members are added, with or wit
   }
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "the cluster's traffic is the sum of the members' rates") {
+  own.load.last_minute = {10, {.requests = 1000}};
+  peers.reports[0].load.last_minute = {70, {.requests = 70}};
+  assemble();
+  CHECK(now.traffic.requests == doctest::Approx(101));
+}
+
+TEST_CASE_FIXTURE(ThreeMembers, "a report of Truss 0.9.0 leaves the quota and the links unknown") {
+  own.status.database_bytes = own.status.quota_bytes = 1;
+  own.peers = {{.id = "2", .round_trip_seconds = 0.001}, {.id = "3", .round_trip_seconds = 0.001}};
+  peers.reports[0].status.quota_bytes = 0;
+  peers.reports.push_back(
+      truss::top::parse_member_report(
+          R"({"id":"3","software":"truss","state":"serving","databaseBytes":9,"peers":[{"id":"2"}]})")
+          .value());
+  assemble();
+  CHECK(unknowns(now) == std::vector<std::string>{"the use of the quota on s3",
+                                                  "the round-trip time from s2 to s3"});
+}
+
 TEST_CASE("a report survives JSON, and its text is inert afterwards") {
   const std::string json = truss::top::to_json(report_of(truss::ui::testing::troubled()));
   CHECK(truss::top::to_json(truss::top::parse_report(json).value()) == json);

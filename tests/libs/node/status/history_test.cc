@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "round_trips.h"
 #include "units.h"
 
 using namespace truss;
@@ -55,15 +56,26 @@ TEST_CASE("writes replayed from the WAL at startup do not count as load") {
   CHECK(history.points().front().writes == doctest::Approx(5));
 }
 
-TEST_CASE("round trips show from the first probe on") {
+TEST_CASE("the round trip is that of the latest probe") {
   const raft::NodeId peer(2);
   DurationCounts counts;
-  counts.add(1ms);
-  History history;
-  history.add({.at = MonoTime(0s)});
-  CHECK(history.round_trip(peer).count == 0);
-  history.add({.at = MonoTime(10s), .round_trips = {{peer, counts.sample()}}});
-  CHECK(history.round_trip(peer).count == 1);
+  RoundTrips round_trips;
+  MonoTime now(0s);
+  const auto after_probe = [&](Duration took) {
+    counts.add(took);
+    cluster::PeerMetrics metrics;
+    metrics.peer = peer;
+    metrics.round_trips = counts.sample();
+    for (int second = 0; second < 4; ++second) round_trips.observe(now += 1s, {metrics});
+    return round_trips.latest(peer, now);
+  };
+  CHECK_FALSE(after_probe(2s).has_value());  // This probe waited for the peer to start.
+  for (int i = 0; i < 100; ++i) after_probe(1ms);
+  CHECK(after_probe(600ms).value() == doctest::Approx(0.6));
+  CHECK(after_probe(1ms).value() == doctest::Approx(0.001));
+  CHECK_FALSE(round_trips.latest(peer, now + RoundTrips::kMaxAge).has_value());
+  round_trips.observe(now, {});
+  CHECK_FALSE(round_trips.latest(peer, now).has_value());
 }
 
 TEST_CASE("numbers have a unit and three significant digits") {

@@ -53,42 +53,35 @@ inline Overview calm() {
     out.points.push_back({4000 + wave + i % 7 * 120, 900.0 + i, 0.002, 1'000'000'000});
   }
   out.term = 7;
-  out.members = {{.id = "8e9e05c52164694d",
-                  .name = "s1",
-                  .clients = {"http://10.0.0.1:2379"},
-                  .self = true,
-                  .leader = true,
-                  .lag = 0},
-                 {.id = "91bc3c398fb3c146",
-                  .name = "s2",
-                  .clients = {"http://10.0.0.2:2379"},
-                  .lag = 3,
-                  .round_trip = {100, 0.0004, 0.0012}},
-                 {.id = "fd422379fda50e48",
-                  .name = "s3",
-                  .clients = {"http://10.0.0.3:2379"},
-                  .lag = 0,
-                  .round_trip = {100, 0.0006, 0.0022}}};
+  out.members = {
+      {.id = "8e9e05c52164694d",
+       .name = "s1",
+       .clients = {"http://10.0.0.1:2379"},
+       .self = true,
+       .leader = true,
+       .lag = 0,
+       .round_trips = {{"91bc3c398fb3c146", 0.0004}, {"fd422379fda50e48", 0.0006}}},
+      {.id = "91bc3c398fb3c146",
+       .name = "s2",
+       .clients = {"http://10.0.0.2:2379"},
+       .lag = 3,
+       .round_trips = {{"fd422379fda50e48", 0.0005}}},
+      {.id = "fd422379fda50e48", .name = "s3", .clients = {"http://10.0.0.3:2379"}, .lag = 0}};
   out.log_sync = {10000, 0.0011, 0.0042};
   out.commit = {200, 0.006, 0.015};
   out.heartbeat_interval = milliseconds(100);
   out.election_timeout = milliseconds(1000);
-  out.space = {
-      1'400'000'000,
-      1'150'000'000,
-      2'147'483'648,
-      812'345,
-      5'123'456,
-      4'900'000,
-      true,
-      {{"/registry/pods/", 210'000, 510'000'000}, {"/registry/events/", 400'000, 240'000'000}}};
+  out.space = {1'400'000'000, 1'150'000'000, 2'147'483'648, 812'345, 5'123'456, 4'900'000, true};
+  out.data_dir = "/var/lib/truss/default";
   out.watches = 1234;
   out.watch_streams = 87;
   out.leases = 402;
   for (Member& m : out.members)
-    m.status = {"truss", "0.5.0", "3.6.14", "serving", "", 1'400'000'000, 700, 0.006};
+    m.status = {"truss",       "0.5.0", "3.6.14", "serving", "",
+                1'400'000'000, 700,     0.006,    {},        2'147'483'648};
   out.members[2].status = {"etcd", "", "3.6.14", "running", "", 1'460'000'000};
   out.load = calm_load();
+  out.traffic = {1400, 1.7e6, 2.9e6};
   out.events = {{1'798'365'912, "election", "s1 became the leader in term 7."},
                 {1'798'365'911, "fault", "s2 has a local fault: slow WAL sync (took 1.2s)."},
                 {1'798'362'160, "membership", "s3 was promoted to a voting member."}};
@@ -126,7 +119,7 @@ inline Overview troubled() {
   out.members[1].lag_reason = "As many messages are in flight as allowed.";
   out.alarms = {{AlarmKind::kNoSpace, "s2"}};
   out.log_sync = {1000, 0.012, 0.083};
-  out.space.groups.insert(out.space.groups.begin(), {kEvilKey, 5, 600'000'000});
+  out.load.last_minute.prefixes[0].prefix = kEvilKey;
   out.slow_watches = 3;
   out.pending_events = 18'000;
   return out;
@@ -140,7 +133,7 @@ inline Overview alone() {
   out.members.resize(1);
   out.log_sync = {};
   out.commit = {};
-  out.space = {24'576, 20'480, 2'147'483'648, 0, 1, -1, false, {}};
+  out.space = {24'576, 20'480, 2'147'483'648, 0, 1, -1, false};
   out.watches = out.watch_streams = out.leases = 0;
   return out;
 }
@@ -168,7 +161,8 @@ inline Overview stuck() {
   out.leader_changes = 12;
   out.late_heartbeats = 1'040;
   out.space.file_bytes = 2'100'000'000;
-  out.space.groups.push_back({name + "/" + name, 1, 1});
+  out.members[0].status.database_bytes = out.space.file_bytes;
+  out.load.last_minute.prefixes[0].prefix = name + "/" + name;
   return out;
 }
 

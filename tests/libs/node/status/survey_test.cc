@@ -65,6 +65,9 @@ TEST_CASE_FIXTURE(FakePeers, "a survey makes a report for an etcd member") {
   CHECK(status.software == "etcd");
   CHECK(status.etcd_version == "3.6.14");
   CHECK(status.database_bytes == 2'048'000);
+  CHECK_FALSE(status.quota_bytes.has_value());
+  responses["http://client/metrics"].body += "etcd_server_quota_backend_bytes 4e+06\n";
+  CHECK(run().at(0).status.quota_bytes == 4'000'000);
 }
 
 TEST_CASE_FIXTURE(FakePeers, "the metrics of another member are ignored and not requested again") {

@@ -70,6 +70,7 @@ void fields(MemberStatus& it, auto& field) {
   field("state", it.state);
   field("faults", it.faults);
   field("databaseBytes", it.database_bytes);
+  field("quotaBytes", it.quota_bytes);
   field("requestsPerSecond", it.requests_per_second);
   field("p99Seconds", it.p99_seconds);
   field("down", it.down);
@@ -79,6 +80,7 @@ void fields(PeerView& it, auto& field) {
   field("id", it.id);
   field("lag", it.lag);
   field("lagReason", it.lag_reason);
+  field("roundTripSeconds", it.round_trip_seconds);
   field("down", it.down);
 }
 

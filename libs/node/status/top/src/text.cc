@@ -6,8 +6,31 @@
 #include <utility>
 
 #include "truss/common/format.h"
+#include "truss/common/visible_text.h"
 
 namespace truss::top {
+namespace {
+
+std::string row_name(const Client& client) { return client_text(client.identity); }
+std::string row_name(const Prefix& prefix) {
+  return prefix.prefix.empty() ? "(no prefix)" : prefix.prefix;
+}
+
+template <class Entry>
+std::vector<UsageRow> rows_and_rest(const std::vector<Entry>& entries, const Usage& total,
+                                    std::size_t most, const char* rest_name) {
+  std::vector<UsageRow> rows;
+  Usage rest = total;
+  for (std::size_t i = 0; i < std::min(entries.size(), most); ++i) {
+    rows.push_back({row_name(entries[i]), entries[i].usage});
+    for (const UsageField& field : kUsageFields)
+      rest.*field.value -= std::min(rest.*field.value, entries[i].usage.*field.value);
+  }
+  if (rest.load > total.load / 200) rows.push_back({rest_name, rest});
+  return rows;
+}
+
+}  // namespace
 
 std::string count_text(std::uint64_t count) {
   std::string out = std::to_string(count);
@@ -67,7 +90,7 @@ std::string client_text(const Identity& identity) {
            (identity.address == "@" ? "a Unix socket" : identity.address);
   if (out.empty()) out = "an unknown client";
   if (!identity.user_agent.empty()) out += " (" + shortened(identity.user_agent, kNameBytes) + ")";
-  return out;
+  return visible_text(out);  // A cut can separate a zero-width joiner from its word.
 }
 
 std::string software_text(const MemberStatus& status) {
@@ -102,6 +125,18 @@ std::vector<UsageCell> usage_cells(const Usage& usage, const Usage& total) {
           {"Leases", unless_zero(usage.leases, count_text)},
           {"Time", unless_zero(usage.server_time_us, microseconds_text)},
           {"Throttled", unless_zero(usage.throttled_us, microseconds_text)}};
+}
+
+std::vector<UsageRow> usage_rows(const std::vector<Client>& clients, const Usage& total,
+                                 std::size_t most) {
+  return rows_and_rest(clients, total, most, "(not listed)");
+}
+
+std::vector<UsageRow> usage_rows(const std::vector<Prefix>& prefixes, const Usage& total,
+                                 std::size_t most) {
+  Usage of_prefixes = total;
+  of_prefixes.open_watches = 0;  // Prefixes count watches only when they are created.
+  return rows_and_rest(prefixes, of_prefixes, most, "(not listed, or without a key)");
 }
 
 }  // namespace truss::top

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "members.h"
 #include "truss/common/url.h"
 #include "truss/common/visible_text.h"
 
@@ -62,7 +63,7 @@ std::string page_of(const Member& member, bool on_client_url) {
 }  // namespace
 
 std::string etcdctl(const Overview& now, std::string_view words) {
-  const auto serves = [](const Member& m) { return m.connected && !m.learner; };
+  const auto serves = [](const Member& m) { return responds(m) && !m.learner; };
   return "etcdctl --endpoints " + url_list(now, &Member::clients, serves) + " " +
          std::string(words);
 }
@@ -73,9 +74,26 @@ std::string status_command(const Overview& now) {
          " endpoint status -w table";
 }
 
+std::string compact_command(const Overview& now) {
+  // A linearizable read of any key returns a revision that includes all completed deletions.
+  const std::string revision = etcdctl(now, R"(get / -w fields | awk '/^"Revision"/ {print $3}')");
+  return etcdctl(now, "compaction --physical --command-timeout 10m \"$(" + revision + ")\"");
+}
+
+std::string defrag_command(const Overview& now) {
+  return etcdctl(now, "defrag --command-timeout 10m");
+}
+
+std::string move_leader_command(const Overview& now, const Member& successor) {
+  return "etcdctl --endpoints " +
+         url_list(now, &Member::clients, [](const Member& m) { return m.leader; }) +
+         " move-leader " + successor.id;
+}
+
+std::string sizes_command(const Overview& now) { return "boltctl top " + shell_word(now.data_dir); }
+
 std::string top_command(const Overview& now) {
-  return "peerbench top --endpoints " +
-         url_list(now, &Member::clients, [](const Member& m) { return m.connected; });
+  return "peerbench top --endpoints " + url_list(now, &Member::clients, responds);
 }
 
 std::string disk_doctor(const Overview& now) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "charts.h"
+#include "members.h"
 #include "units.h"
 
 namespace truss::ui {
@@ -38,7 +39,8 @@ Html name_cell(const Member& m) {
 }
 
 Html role(const Member& m) {
-  if (!m.connected) return Html() << "<b>▲ unreachable</b>";
+  if (!m.connected)
+    return Html() << (m.learner ? Markup("learner<br>") : Markup("")) << "<b>▲ unreachable</b>";
   if (m.leader) return Html() << "<b>leader</b>";
   return Html() << (m.learner ? Markup("learner") : Markup("follower"));
 }
@@ -54,19 +56,27 @@ std::string lag_text(const Member& m) {
   return *m.lag == 0 ? "none" : plural(*m.lag, "entry", "entries");
 }
 
-Html member_row(const Member& m) {
+std::string quota_text(const Member& m) {
+  const std::uint64_t quota = m.status.quota_bytes.value_or(0);
+  if (const auto use = quota_use(m)) return quota_use_text(*use) + " of " + binary_size_text(quota);
+  return m.status.quota_bytes == 0 ? "no quota" : "unknown";
+}
+
+Html member_row(const Overview& now, const Member& m) {
   const top::MemberStatus& s = m.status;
-  const bool timed = !m.self && m.connected && m.round_trip.count > 0;
+  const std::optional<double> probe = local_round_trip(now, m);
   Html out;
-  out << "<tr>" << name_cell(m) << "<td class=role>" << role(m) << "<td class=state>" << state(s);
+  out << "<tr";
+  out.key(m.id) << ">" << name_cell(m) << "<td class=role>" << role(m) << "<td>" << state(s);
   out << "<td>" << or_dash(top::software_text(s));
   out << "<td class=num data-name=Database>"
       << or_dash(s.database_bytes ? binary_size_text(*s.database_bytes) : "");
+  out << "<td class=num data-name=\"Quota used\">" << or_dash(quota_text(m));
   out << "<td class=num data-name=Requests>"
       << or_dash(s.requests_per_second ? rate_text(*s.requests_per_second) : "");
   out << "<td class=num data-name=Lag>" << or_dash(lag_text(m));
   return out << "<td class=num data-name=\"Round trip\">"
-             << or_dash(timed ? seconds_text(m.round_trip.p50) : "") << "</tr>";
+             << or_dash(probe ? seconds_text(*probe) : "") << "</tr>";
 }
 
 // --- Traffic -----------------------------------------------------------------------------------
@@ -87,25 +97,17 @@ Html minutes_chart(const top::Load& load, double top::Minute::*figure,
          << "</p>";
 }
 
-std::string byte_rate_text(std::uint64_t bytes, const top::Window& window) {
-  return binary_size_text(static_cast<std::uint64_t>(top::per_second(bytes, window))) + "/s";
+std::string byte_rate_text(double a_second) {
+  return binary_size_text(static_cast<std::uint64_t>(a_second)) + "/s";
 }
 
 std::string latency_text(double seconds) { return seconds > 0 ? seconds_text(seconds) : "–"; }
 
 // --- Usage -------------------------------------------------------------------------------------
 
-Html entry_name(const top::Client& client) {
-  return Html().text(top::client_text(client.identity), 300);
-}
-
-Html entry_name(const top::Prefix& prefix) {
-  return Html().text(prefix.prefix.empty() ? "(no prefix)" : shortened(prefix.prefix, kLabelBytes));
-}
-
 template <class Entry>
-Html usage_rows(Markup period, const std::vector<Entry>& entries, const top::Usage& total,
-                std::size_t most) {
+Html period_rows(Markup period, const std::vector<Entry>& entries, const top::Usage& total,
+                 std::size_t most) {
   Html out;
   out << period;
   for (const top::UsageCell& cell : top::usage_cells({}, {})) {
@@ -113,10 +115,13 @@ Html usage_rows(Markup period, const std::vector<Entry>& entries, const top::Usa
     out.text(cell.title);
   }
   out << "</tr>";
-  if (entries.empty()) out << "<tr><td class=soft colspan=12>No requests</tr>";
-  for (std::size_t i = 0; i < std::min(entries.size(), most); ++i) {
-    out << "<tr><td>" << entry_name(entries[i]);
-    for (const top::UsageCell& cell : top::usage_cells(entries[i].usage, total)) {
+  const std::vector<top::UsageRow> rows = top::usage_rows(entries, total, most);
+  if (rows.empty()) out << "<tr><td class=soft colspan=12>No requests</tr>";
+  for (const top::UsageRow& row : rows) {
+    out << "<tr";
+    out.key(std::string(period.view()) + row.name) << "><td>";
+    out.text(row.name, 300);
+    for (const top::UsageCell& cell : top::usage_cells(row.usage, total)) {
       out << "<td class=num>";
       out.text(cell.text);
     }
@@ -128,10 +133,10 @@ Html usage_rows(Markup period, const std::vector<Entry>& entries, const top::Usa
 template <class Entry>
 Html usage_table(const top::Load& load, std::vector<Entry> top::Window::*entries) {
   return Html() << "<div class=scroll><table class=usage>"
-                << usage_rows("<tr><th>Last minute", load.last_minute.*entries,
-                              load.last_minute.total, kRowsOfMinute)
-                << usage_rows("<tr class=period><th>Last hour", load.last_hour.*entries,
-                              load.last_hour.total, kRowsOfHour)
+                << period_rows("<tr><th>Last minute", load.last_minute.*entries,
+                               load.last_minute.total, kRowsOfMinute)
+                << period_rows("<tr class=period><th>Last hour", load.last_hour.*entries,
+                               load.last_hour.total, kRowsOfHour)
                 << "</table></div>";
 }
 
@@ -153,22 +158,22 @@ Html coverage(const Overview& now) {
 Html members_section(const Overview& now) {
   Html out;
   out << "<section class=wide><h2>Members</h2><div class=scroll><table class=members><tr><th>Name"
-         "<th>Role<th>State<th>Software<th class=num>Database<th class=num>Requests"
+         "<th>Role<th>State<th>Software<th class=num>Database<th class=num>Quota used<th "
+         "class=num>Requests"
          "<th class=num>Raft lag<th class=num>Round trip</tr>";
-  for (const Member& m : now.members) out << member_row(m);
+  for (const Member& m : now.members) out << member_row(now, m);
   return out << "</table></div></section>";
 }
 
 Html traffic_sections(const Overview& now) {
-  const top::Window& minute = now.load.last_minute;
   const top::Window& hour = now.load.last_hour;
   Html out;
   out << "<section><h2>Traffic</h2><span class=big>";
-  out.text(rate_text(top::per_second(minute.total.requests, minute)))
+  out.text(rate_text(now.traffic.requests))
       << "</span> requests" << minutes_chart(now.load, &top::Minute::requests_per_second, rate_text)
       << "<dl>";
-  out << pair("Received from clients", byte_rate_text(minute.total.bytes_in, minute));
-  out << pair("Sent to clients", byte_rate_text(minute.total.bytes_out, minute));
+  out << pair("Received from clients", byte_rate_text(now.traffic.bytes_in));
+  out << pair("Sent to clients", byte_rate_text(now.traffic.bytes_out));
   out << "</dl></section><section><h2>Request latency</h2><span class=big>";
   out.text(latency_text(top::recent_p99(now.load.minutes)))
       << "</span> p99 on the slowest member"
@@ -188,14 +193,17 @@ Html usage_sections(const Overview& now) {
   }
   return out << usage_table(now.load, &top::Window::clients) << coverage(now)
              << "</section><section class=wide><h2>Top prefixes</h2>"
-             << usage_table(now.load, &top::Window::prefixes) << "</section>";
+             << usage_table(now.load, &top::Window::prefixes)
+             << "<p class=soft>Many light prefixes are added up under their first directory. No "
+                "request is counted in two rows.</p></section>";
 }
 
 Html events_section(const Overview& now) {
   Html out;
   out << "<section class=wide><h2>Recent events</h2><div class=events><table>";
   for (const top::Event& event : now.events) {
-    out << "<tr><td class=soft>";
+    out << "<tr";
+    out.key(std::to_string(event.time) + event.text) << "><td class=soft>";
     out.text(top::time_text(event.time)) << "<td>";
     out.text(event.text, 400) << "</tr>";
   }

@@ -75,6 +75,9 @@ void add_own_report(const top::MemberReport& report, std::uint64_t committed, Me
   member.status = report.status;
   member.client_pages = report.client_pages;
   member.metrics_pages = report.metrics_pages;
+  for (const top::PeerView& view : report.peers) {
+    if (view.round_trip_seconds) member.round_trips[view.id] = *view.round_trip_seconds;
+  }
   if (report.applied) member.lag = committed - std::min(committed, *report.applied);
 }
 
@@ -103,6 +106,18 @@ void add_member(const top::MemberReport& own, const PeerReports& peers, Member& 
   if (member.leader && member.connected) member.lag = member.lag.value_or(0);
 }
 
+/// The members' windows differ in length, so the cluster's amounts do not give its rates.
+TrafficRates traffic_of(const std::vector<top::Load>& loads) {
+  TrafficRates sum;
+  for (const top::Load& load : loads) {
+    const top::Window& minute = load.last_minute;
+    sum.requests += top::per_second(minute.total.requests, minute);
+    sum.bytes_in += top::per_second(minute.total.bytes_in, minute);
+    sum.bytes_out += top::per_second(minute.total.bytes_out, minute);
+  }
+  return sum;
+}
+
 /// The membership says who is a learner. An unreachable voter may be stopped, or lead a partition.
 const char* role_name(const Member& member) {
   if (member.learner) return "learner";
@@ -129,6 +144,7 @@ void add_cluster(const top::MemberReport& own, const PeerReports& peers, top::Na
   std::vector<top::Load> loads = {own.load};
   for (const top::MemberReport& report : peers.reports) loads.push_back(report.load);
   now.load = top::combine(loads);
+  now.traffic = traffic_of(loads);
   now.noisy = top::find_noisy(now.load, names);
   now.events = merge_events(own, peers.reports);
   now.names_hidden = names == top::Names::kHidden;

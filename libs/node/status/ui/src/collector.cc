@@ -9,7 +9,6 @@
 #include <cstdio>
 
 #include "cluster_view.h"
-#include "key_groups.h"
 #include "truss/common/format.h"
 #include "truss/common/version.h"
 
@@ -27,6 +26,11 @@ std::int64_t unix_seconds(WallTime time) {
 const char* alarm_word(server::AlarmType type) {
   if (type == server::AlarmType::kNoSpace) return "NOSPACE";
   return type == server::AlarmType::kCorrupt ? "CORRUPT" : "unknown";
+}
+
+/// Returns 0 if there is no quota.
+std::uint64_t quota_of(const server::Status& status) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(status.quota_bytes, 0));
 }
 
 std::string time_of_day(WallTime time) { return format_utc(time, "%H:%M:%S"); }
@@ -117,6 +121,7 @@ void Collector::observe() {
   now.turns_clients_away = status.serving.state == server::ServingState::kNotServing;
   now.last_repair = server_.maintenance().counters().last_repair_unix_seconds;
   events_.observe(std::move(now));
+  round_trips_.observe(clock_.now(), peers());
 }
 
 std::vector<cluster::PeerMetrics> Collector::peers() const {
@@ -132,20 +137,17 @@ Sample Collector::sample() const {
   const bool starting = !raft_->ready;  // read before the counters that it describes
   const server::Counters counters = server_.maintenance().counters();
   const mvcc::StoreCounters store = server_.store().counters();
-  Sample out{.at = clock_.now(),
-             .writes = counters.proposals_applied,
-             .reads = store.ranges,
-             .file_bytes = static_cast<std::uint64_t>(server_.maintenance().status().db_size_bytes),
-             .leader_changes = counters.unplanned_leader_changes,
-             .late_heartbeats = counters.late_heartbeats,
-             .slow_applies = counters.slow_applies,
-             .leases_expired = counters.leases_expired,
-             .log_syncs = counters.wal_sync_durations,
-             .commits = counters.backend_commit_durations,
-             .round_trips = {},
-             .starting = starting};
-  for (const auto& peer : peers()) out.round_trips[peer.peer] = peer.round_trips;
-  return out;
+  return {.at = clock_.now(),
+          .writes = counters.proposals_applied,
+          .reads = store.ranges,
+          .file_bytes = static_cast<std::uint64_t>(server_.maintenance().status().db_size_bytes),
+          .leader_changes = counters.unplanned_leader_changes,
+          .late_heartbeats = counters.late_heartbeats,
+          .slow_applies = counters.slow_applies,
+          .leases_expired = counters.leases_expired,
+          .log_syncs = counters.wal_sync_durations,
+          .commits = counters.backend_commit_durations,
+          .starting = starting};
 }
 
 std::string Collector::name_of(raft::NodeId id) const {
@@ -185,6 +187,7 @@ std::vector<top::PeerView> Collector::peer_views() const {
     if (m.id == server_.member_id()) continue;
     top::PeerView view{server::id_text(m.id)};
     view.down = events_.outage(view.id);
+    view.round_trip_seconds = round_trips_.latest(m.id, clock_.now());
     for (const raft::PeerStatus& peer : seen.peers) {
       if (peer.progress.id != m.id) continue;
       // A new leader knows nothing about a peer's log until that peer has acknowledged an entry.
@@ -205,7 +208,8 @@ top::MemberReport Collector::report() const {
                  .etcd_version = status.version,
                  .state = std::string(server::state_name(status.serving.state)),
                  .faults = server::describe(status.serving),
-                 .database_bytes = static_cast<std::uint64_t>(status.db_size_bytes)},
+                 .database_bytes = static_cast<std::uint64_t>(status.db_size_bytes),
+                 .quota_bytes = quota_of(status)},
       .started = unix_seconds(started_),
       .committed = status.committed.value(),
       .applied = status.applied.value(),
@@ -226,7 +230,7 @@ Space Collector::space(const server::Status& status) const {
   mvcc::Store& store = server_.store();
   return {.file_bytes = static_cast<std::uint64_t>(status.db_size_bytes),
           .used_bytes = static_cast<std::uint64_t>(status.db_in_use_bytes),
-          .quota_bytes = static_cast<std::uint64_t>(std::max<std::int64_t>(status.quota_bytes, 0)),
+          .quota_bytes = quota_of(status),
           .keys = store.live_keys(),
           .revision = store.current_revision(),
           .compacted = store.compact_revision(),
@@ -249,16 +253,13 @@ Overview Collector::overview() const {
   if (status.leader == raft::kNoNode) out.no_leader_reason = why_no_leader(raft_status());
   const History past = history_.with(sample());
   out.members = members();
-  for (const cluster::PeerMetrics& link : peers()) {
-    const auto member = std::ranges::find(out.members, server::id_text(link.peer), &Member::id);
-    if (member != out.members.end()) member->round_trip = past.round_trip(link.peer);
-  }
   for (const server::AlarmMember& alarm : server_.maintenance().alarms()) {
     out.alarms.push_back({kind_of(alarm.alarm), name_of(alarm.member)});
   }
   add_events(past, out);
   out.heartbeat_interval = server_.config().heartbeat_interval;
   out.election_timeout = server_.config().election_timeout;
+  out.data_dir = server_.config().data_dir;
   out.log_dir =
       server_.config().wal_dir.empty() ? server_.config().data_dir : server_.config().wal_dir;
   out.space = space(status);
@@ -266,14 +267,10 @@ Overview Collector::overview() const {
   out.watch_streams = watches.streams;
   out.slow_watches = watches.slow_watchers;
   out.pending_events = watches.pending_events;
+  out.leases = server_.lessor().lease_count();
   out.wall_time = clock_.wall();
   if (options_.certificates) out.certificates = options_.certificates();
   return out;
-}
-
-void Collector::add_contents(Overview& now) const {
-  now.space.groups = key_groups(server_.store());
-  now.leases = server_.lessor().leases().size();
 }
 
 }  // namespace truss::ui

@@ -8,6 +8,7 @@
 
 #include "events.h"
 #include "history.h"
+#include "round_trips.h"
 #include "truss/raft/status.h"
 #include "truss/top/report.h"
 #include "truss/ui/overview.h"
@@ -23,17 +24,15 @@ class Collector {
 
   /// Looks for events, and takes a sample if one is due. Returns the time until the next call.
   Duration tick();
-  /// Looks for events.
+  /// Looks for events and for new probes of the peers.
   void observe();
 
   /// Returns the report that this member gives to its peers.
   top::MemberReport report() const;
   /// Returns the members, sorted by name, without what they report themselves.
   std::vector<Member> members() const;
-  /// Returns the overview without the parts that add_cluster() and add_contents() fill in.
+  /// Returns the overview without the parts that add_cluster() fills in.
   Overview overview() const;
-  /// Adds the key prefixes and the number of leases, which take longer to collect.
-  void add_contents(Overview& now) const;
 
  private:
   /// The latest status from the raft thread. It is shared because a callback may outlive this
@@ -61,6 +60,7 @@ class Collector {
   MonoTime next_sample_{};
   raft::Index committed_at_refresh_{};
   History history_;
+  RoundTrips round_trips_;
   EventLog events_;
 };
 

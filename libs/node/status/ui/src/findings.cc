@@ -6,6 +6,9 @@
 #include <map>
 
 #include "addresses.h"
+#include "members.h"
+#include "network_findings.h"
+#include "space_findings.h"
 #include "truss/common/log_text.h"
 #include "truss/ui/overview.h"
 #include "units.h"
@@ -18,25 +21,14 @@ using enum Finding::Severity;
 // The thresholds of `peerbench doctor`, as p99 latencies in seconds.
 constexpr double kSlowSync = 0.010;
 constexpr double kBadSync = 0.050;
-constexpr double kSlowRoundTrip = 0.050;
-/// The first probes of a peer also wait for it to start, so a finding needs this many.
-constexpr std::uint64_t kMinRoundTrips = 8;
 
 constexpr std::uint64_t kMinSamples = 200;  // samples needed for a meaningful p99
 
 // A lag of this many raft entries is reported. Beyond it, the leader may send a snapshot.
 constexpr std::uint64_t kLongLag = 5000;
-constexpr double kNearlyFull = 0.8;  // fraction of the quota
-constexpr double kMostlyFree = 0.5;  // fraction of the database file
-constexpr std::uint64_t kMinDefragBytes = 256 << 20;
 constexpr std::uint64_t kManyLeaderChanges = 3;
 
-constexpr std::size_t kNameBytes = 48;
 constexpr std::size_t kShownCertificateBytes = 100;
-
-std::string display_name(const Member& member) {
-  return member.name.empty() ? member.id : shortened(member.name, kNameBytes);
-}
 
 /// Whether there is a leader and most voters are connected. The connections matter because a member
 /// still reports a leader briefly after losing its peers.
@@ -55,8 +47,6 @@ void drop_commands_needing_quorum(const Overview& now, Finding& found) {
     return command.starts_with("etcdctl") && command != status_command(now);
   };
   if (std::erase_if(found.commands, needs_quorum) == 0) return;
-  // Drop the sentence that introduced the commands.
-  if (found.advice.ends_with(':')) found.advice.erase(found.advice.rfind(". ") + 1);
   found.advice.insert(
       0, "Restore quorum first: until then, keys, members and alarms cannot be changed. ");
 }
@@ -69,7 +59,7 @@ void add_no_leader(const Overview& now, std::vector<Finding>& out) {
       {kStopped,
        "No leader: the cluster cannot accept writes",
        now.no_leader_reason,
-       "Start members until at least " + std::to_string(voters / 2 + 1) + " of " +
+       "Start members until at least " + std::to_string(quorum_size(now)) + " of " +
            std::to_string(voters) +
            " voting members are running, and check that they can reach each other's peer URLs. "
            "If too many members are permanently lost, run walctl survey to choose the data "
@@ -77,38 +67,53 @@ void add_no_leader(const Overview& now, std::vector<Finding>& out) {
        {status_command(now)}});
 }
 
-void add_alarms(const Overview& now, std::vector<Finding>& out) {
-  for (const Alarm& alarm : now.alarms) {
-    if (alarm.kind == AlarmKind::kNoSpace) {
-      out.push_back({kStopped,
-                     "Out of space (NOSPACE alarm): the cluster accepts only reads and deletes",
-                     "The database of member " + shortened(alarm.member, kNameBytes) +
-                         " reached its quota, or that member's disk is full.",
-                     "Delete keys that you no longer need, compact old revisions, defragment "
-                     "every member, then disarm the alarm. Alternatively, restart the members "
-                     "with a larger --quota-backend-bytes and disarm the alarm.",
-                     {etcdctl(now, "compact " + std::to_string(now.space.revision)),
-                      etcdctl(now, "defrag"), etcdctl(now, "alarm disarm")}});
-    } else if (alarm.kind == AlarmKind::kCorrupt) {
-      out.push_back(
-          {kStopped,
-           "Members hold different data (CORRUPT alarm): the cluster rejects reads and writes",
-           "The consistency check suspects the data of member " +
-               shortened(alarm.member, kNameBytes) +
-               ". The leader's log messages have the details.",
-           "Stop that member and keep a copy of its data directory, in case its data turns out to "
-           "be correct. Remove the member from the cluster and add it again with an empty data "
-           "directory. Then disarm the alarm.",
-           {etcdctl(now, "endpoint hashkv"), etcdctl(now, "alarm disarm")}});
-    } else {
-      out.push_back(
-          {kDanger,
-           "An alarm of a type unknown to this release is active",
-           "The alarm was raised for member " + shortened(alarm.member, kNameBytes) + ".",
-           "List the alarms on the other members. A newer release may recognize the type.",
-           {etcdctl(now, "alarm list")}});
-    }
-  }
+void add_corruption(const Overview& now, std::vector<Finding>& out) {
+  const std::string members = alarmed_members(now, AlarmKind::kCorrupt);
+  if (members.empty()) return;
+  out.push_back(
+      {kStopped,
+       "Members hold different data (CORRUPT alarm): the cluster rejects reads and writes",
+       "The consistency check suspects the data of " + members +
+           ". The leader's log messages have the details.",
+       "Stop the suspected member and keep a copy of its data directory, in case its data turns "
+       "out to be correct. Remove the member "
+       "from the cluster and add it again with an empty data directory. Then disarm the alarm.",
+       {etcdctl(now, "endpoint hashkv"), etcdctl(now, "alarm disarm")}});
+}
+
+void add_other_alarms(const Overview& now, std::vector<Finding>& out) {
+  const std::string members = alarmed_members(now, AlarmKind::kOther);
+  if (members.empty()) return;
+  out.push_back({kDanger,
+                 "An alarm of a type unknown to this release is active",
+                 "The alarm was raised for " + members + ".",
+                 "List the alarms on the other members. A newer release may recognize the type.",
+                 {etcdctl(now, "alarm list")}});
+}
+
+void add_silent_members(const Overview& now, std::vector<Finding>& out) {
+  const std::string members =
+      member_names(now, [](const Member& m) { return m.connected && !responds(m); });
+  if (members.empty()) return;
+  out.push_back({kDanger,
+                 "Members that do not respond: " + members,
+                 "Their connections are still open, but the latest request for their status failed "
+                 "or timed out.",
+                 "Check whether their processes are suspended or overloaded, and check the network "
+                 "to their peer URLs.",
+                 {status_command(now)}});
+}
+
+void add_members_without_leader(const Overview& now, std::vector<Finding>& out) {
+  const std::string members =
+      member_names(now, [](const Member& m) { return m.status.state == "no_leader"; });
+  if (members.empty() || !now.no_leader_reason.empty()) return;
+  out.push_back(
+      {kDanger,
+       "Members that have no leader: " + members,
+       "They cannot serve writes or linearizable reads, although this member has a leader.",
+       "Unless an election is in progress, check the network between these members and the leader.",
+       {status_command(now)}});
 }
 
 void add_lost_members(const Overview& now, std::vector<Finding>& out) {
@@ -167,22 +172,6 @@ void add_disk(const Overview& now, std::vector<Finding>& out) {
        {disk_doctor(now)}});
 }
 
-void add_network(const Overview& now, std::vector<Finding>& out) {
-  for (const Member& m : now.members) {
-    if (m.self || !m.connected || m.round_trip.count < kMinRoundTrips) continue;
-    const double limit =
-        std::max(kSlowRoundTrip, std::chrono::duration<double>(now.heartbeat_interval).count());
-    if (m.round_trip.p50 < limit) continue;
-    out.push_back({kNotice,
-                   "The network to member " + display_name(m) +
-                       " is slow: the median round-trip time is " + seconds_text(m.round_trip.p50),
-                   "Every write waits until a majority of the members has acknowledged it.",
-                   "Set --heartbeat-interval to 1.5 times the round-trip time, and "
-                   "--election-timeout to 10 times the heartbeat interval.",
-                   {network_doctor(now)}});
-  }
-}
-
 void add_leader_changes(const Overview& now, std::vector<Finding>& out) {
   if (now.leader_changes < kManyLeaderChanges) return;
   out.push_back({kDanger,
@@ -194,38 +183,6 @@ void add_leader_changes(const Overview& now, std::vector<Finding>& out) {
                  "Check for CPU starvation, a slow disk or network problems before you raise "
                  "--election-timeout.",
                  {network_doctor(now)}});
-}
-
-void add_space(const Overview& now, std::vector<Finding>& out) {
-  const Space& s = now.space;
-  const auto file = static_cast<double>(s.file_bytes);
-  const bool full = s.quota_bytes > 0 && file >= kNearlyFull * static_cast<double>(s.quota_bytes);
-  const bool fragmented = s.file_bytes >= kMinDefragBytes &&
-                          static_cast<double>(s.used_bytes) <= (1 - kMostlyFree) * file;
-  const bool alarmed = std::any_of(now.alarms.begin(), now.alarms.end(), [](const Alarm& alarm) {
-    return alarm.kind == AlarmKind::kNoSpace;  // add_alarms() has already reported it
-  });
-  if (alarmed || (!full && !fragmented)) return;
-  std::vector<std::string> commands;
-  if (!fragmented) commands.push_back(etcdctl(now, "compact " + std::to_string(s.revision)));
-  commands.push_back(etcdctl(now, "defrag"));
-  const std::string free = binary_size_text(s.file_bytes - std::min(s.used_bytes, s.file_bytes));
-  out.push_back(
-      {full ? kDanger : kNotice,
-       full ? "The database is near its quota: " + binary_size_text(s.file_bytes) + " of " +
-                  binary_size_text(s.quota_bytes)
-            : "At least half of the database file is unused: " + free,
-       fragmented
-           ? "The file contains " + free + " of free pages, which new data will reuse."
-           : "When the database reaches its quota, the cluster accepts only reads and deletes.",
-       fragmented
-           ? "The member shrinks the file gradually with each commit, unless --auto-defrag=false "
-             "is set. To reclaim the space now, without blocking reads and writes, run:"
-           : std::string("Compact old revisions, delete keys that you no longer need, or raise "
-                         "--quota-backend-bytes.") +
-                 (s.auto_compacts ? ""
-                                  : " Set --auto-compaction-retention to compact automatically."),
-       std::move(commands)});
 }
 
 void add_serving_state(const Overview& now, std::vector<Finding>& out) {
@@ -271,21 +228,6 @@ void add_noisy_clients(const Overview& now, std::vector<Finding>& out) {
                        : "Fix, slow down or stop that client. To follow the load live, run:",
                    {top_command(now)}});
   }
-}
-
-void add_disk_space(const Overview& now, std::vector<Finding>& out) {
-  const Space& s = now.space;
-  if (!s.disk_low) return;
-  out.push_back({s.disk_full ? kStopped : kDanger,
-                 s.disk_full
-                     ? "The disk is full: this member rejects puts"
-                     : "The disk is nearly full: " + binary_size_text(s.disk_free_bytes) + " left",
-                 s.disk_full ? "The member is running on its disk reserve. It accepts puts again "
-                               "when space is available."
-                             : "When the disk is full, this member will reject puts.",
-                 "Remove other files from the disk, enlarge the disk, or delete keys and compact "
-                 "old revisions.",
-                 {etcdctl(now, "compact " + std::to_string(s.revision))}});
 }
 
 void add_watches(const Overview& now, std::vector<Finding>& out) {
@@ -353,23 +295,39 @@ std::vector<Finding> findings(const Overview& now) {
   std::vector<Finding> out;
   add_noisy_clients(now, out);  // It comes first, because it can cause the other findings.
   add_no_leader(now, out);
-  add_disk_space(now, out);
   add_serving_state(now, out);
-  add_alarms(now, out);
+  add_corruption(now, out);
+  add_space_findings(now, out);
+  add_other_alarms(now, out);
   add_sick_members(now, out);
   add_expiring_certificates(now, out);
   add_lost_members(now, out);
+  add_silent_members(now, out);
+  add_members_without_leader(now, out);
   add_leader_changes(now, out);
   add_disk(now, out);
-  add_network(now, out);
+  add_slow_links(now, out);
   add_lag(now, out);
-  add_space(now, out);
   add_watches(now, out);
   if (!has_quorum(now)) {
     for (Finding& found : out) drop_commands_needing_quorum(now, found);
   }
   std::stable_sort(out.begin(), out.end(),
                    [](const Finding& a, const Finding& b) { return a.severity < b.severity; });
+  return out;
+}
+
+std::vector<std::string> unknowns(const Overview& now) {
+  std::vector<std::string> out;
+  const auto add = [&](const char* what, const std::string& names) {
+    if (!names.empty()) out.push_back(what + names);
+  };
+  add("the use of the quota on ", member_names(now, [](const Member& m) {
+        return responds(m) && !quota_use(m) && m.status.quota_bytes != 0;
+      }));
+  add("local faults of ",
+      member_names(now, [](const Member& m) { return m.status.state == "running"; }));
+  add("the round-trip time from ", unmeasured_links(now));
   return out;
 }
 

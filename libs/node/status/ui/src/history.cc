@@ -48,14 +48,6 @@ History History::with(Sample sample) const {
   return out;
 }
 
-Latency History::round_trip(raft::NodeId peer) const {
-  const auto after = now().round_trips.find(peer);
-  if (after == now().round_trips.end()) return {};
-  const auto before = recent().round_trips.find(peer);
-  const bool young = samples_.size() <= kRecentSamples || before == recent().round_trips.end();
-  return latency_between(young ? DurationCounts::Sample{} : before->second, after->second);
-}
-
 std::vector<ChartPoint> History::points() const {
   std::vector<ChartPoint> out;
   for (std::size_t i = 1; i < samples_.size(); ++i) {

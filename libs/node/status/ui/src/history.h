@@ -2,12 +2,10 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <vector>
 
 #include "truss/common/clock.h"
 #include "truss/common/duration_counts.h"
-#include "truss/raft/types.h"
 #include "truss/ui/overview.h"
 
 namespace truss::ui {
@@ -24,7 +22,6 @@ struct Sample {
   std::uint64_t leases_expired = 0;
   DurationCounts::Sample log_syncs{};
   DurationCounts::Sample commits{};
-  std::map<raft::NodeId, DurationCounts::Sample> round_trips{};
   /// The member is still replaying the WAL. Replayed writes must not be shown as current load.
   bool starting = false;
 };
@@ -45,9 +42,6 @@ class History {
   History with(Sample sample) const;
   void add(Sample sample);
   std::vector<ChartPoint> points() const;
-  /// Returns the round-trip time to `peer` over the last five minutes, or since the first contact
-  /// if that is more recent.
-  Latency round_trip(raft::NodeId peer) const;
   /// Returns the newest sample. The history must not be empty.
   const Sample& now() const { return samples_.back(); }
   /// Returns the oldest sample.

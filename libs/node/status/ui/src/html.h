@@ -17,7 +17,7 @@ class Markup {
   std::string_view text_;
 };
 
-/// Builds an HTML page. User-supplied data can be added only through text() and link(), which
+/// Builds an HTML page. User-supplied data can be added only through methods that
 /// ensure that it never becomes part of a tag, an attribute or an entity.
 class Html {
  public:
@@ -31,8 +31,13 @@ class Html {
   }
   /// Appends escaped text. Invisible characters and invalid UTF-8 appear as `\x07`, and
   /// right-to-left text is isolated from its surroundings. Text longer than `most` characters ends
-  /// in an ellipsis.
+  /// in an ellipsis. The segments of a key keep their order from left to right.
   Html& text(std::string_view bytes, std::size_t most = 200);
+  /// Appends the page's title element, which cannot contain other elements.
+  Html& title(std::string_view bytes);
+  /// Appends the attribute by which the script recognizes an element after a refresh. The attribute
+  /// has a hash of `identity`.
+  Html& key(std::string_view identity);
   /// Appends `label`, as a link if `url` is an http or https URL without special characters.
   Html& link(std::string_view url, const Html& label);
   Html& number(std::uint64_t value);

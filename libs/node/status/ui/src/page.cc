@@ -5,9 +5,12 @@
 #include <algorithm>
 #include <optional>
 
+#include "addresses.h"
 #include "charts.h"
 #include "cluster_sections.h"
 #include "html.h"
+#include "members.h"
+#include "script.h"
 #include "style.h"
 #include "truss/common/log_text.h"
 #include "truss/common/version.h"
@@ -48,20 +51,22 @@ std::string p99_text(const Latency& latency) {
 
 Html finding(const Finding& f) {
   Html out;
+  out << "<div";
+  out.key(f.advice);  // Unlike the other texts, the advice has no figures that change.
   switch (f.severity) {
     case Finding::Severity::kStopped:
-      out << "<div class=\"find stop\"><h3><span class=sign aria-label=\"Outage:\">✖</span>";
+      out << " class=\"find stop\"><h3><span class=sign aria-label=\"Outage:\">✖</span>";
       break;
     case Finding::Severity::kDanger:
-      out << "<div class=\"find danger\"><h3><span class=sign aria-label=\"Danger:\">▲</span>";
+      out << " class=\"find danger\"><h3><span class=sign aria-label=\"Danger:\">▲</span>";
       break;
     case Finding::Severity::kNotice:
-      out << "<div class=find><h3><span class=sign aria-label=\"Notice:\">●</span>";
+      out << " class=find><h3><span class=sign aria-label=\"Notice:\">●</span>";
       break;
   }
   out.text(f.what, 400) << "</h3><p>";
   out.text(f.why, 400) << "</p><p>";
-  out.text(f.advice, 400) << "</p>";
+  out.text(f.advice, 600) << "</p>";
   for (const std::string& command : f.commands) {
     out << "<code>";
     out.text(command, kLongestCommand) << "</code>";
@@ -72,11 +77,14 @@ Html finding(const Finding& f) {
 Html all_findings(const Overview& now) {
   Html out;
   const auto found = findings(now);
-  if (found.empty()) {
-    return out << "<div class=\"find fine\"><span class=sign>✓</span>No problems found</div>";
-  }
+  if (found.empty())
+    out << "<div class=\"find fine\"><span class=sign>✓</span>No problems found</div>";
   for (const Finding& f : found) out << finding(f);
-  return out;
+  std::string unknown;
+  for (const std::string& phrase : unknowns(now)) unknown += (unknown.empty() ? "" : "; ") + phrase;
+  if (unknown.empty()) return out;
+  out << "<p class=unknown><b>Unknown:</b> ";
+  return out.text(unknown, 600) << ".</p>";
 }
 
 // --- Load and latency --------------------------------------------------------------------------
@@ -96,18 +104,16 @@ Html load(const Overview& now) {
   return out << event_count("Slow applies", now.slow_applies, now) << "</dl></section>";
 }
 
-/// Returns the median round-trip time, in seconds, to the peer whose response completes a quorum.
+/// Returns the latest round-trip time, in seconds, to the peer whose response completes a quorum.
 /// Returns nullopt if there are no peers or too few are connected.
 std::optional<double> quorum_round_trip(const Overview& now) {
   std::vector<double> round_trips;
-  std::size_t voters = 0;
   for (const Member& m : now.members) {
-    if (m.learner) continue;
-    ++voters;
-    if (!m.self && m.connected && m.round_trip.count > 0) round_trips.push_back(m.round_trip.p50);
+    const std::optional<double> probe = local_round_trip(now, m);
+    if (probe && !m.learner) round_trips.push_back(*probe);
   }
   std::sort(round_trips.begin(), round_trips.end());
-  const std::size_t needed = voters / 2;  // in addition to this member
+  const std::size_t needed = quorum_size(now) - 1;  // in addition to this member
   if (needed == 0 || round_trips.size() < needed) return std::nullopt;
   return round_trips[needed - 1];
 }
@@ -156,35 +162,8 @@ Html legend(Markup key, Markup name, std::uint64_t bytes) {
   return out.text(binary_size_text(bytes)) << "</span>";
 }
 
-Html key_groups(const Space& space, bool hidden) {
-  Html out;
-  if (space.groups.empty()) return out;
-  if (hidden) return out << "<p class=soft>The largest key prefixes are hidden on this URL.</p>";
-  const double largest_bytes = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
-  out << "<div class=scroll><table><tr><th>Key prefix<th class=num>Keys<th class=num>Est. "
-         "size<th></tr>";
-  const std::string rest = space.groups.size() == 1 ? "all keys" : "all other keys";
-  for (const KeyGroup& group : space.groups) {
-    out << "<tr><td>";
-    out.text(group.prefix.empty() ? rest : shortened(group.prefix, kShownBytes))
-        << "<td class=num>";
-    out.text(count_text(group.keys)) << "<td class=num>";
-    out.text(binary_size_text(group.bytes)) << "<td width=\"25%\">";
-    out << bar({{static_cast<double>(group.bytes) / largest_bytes, 0}}) << "</tr>";
-  }
-  return out << "</table></div>";
-}
-
-std::uint64_t live_bytes(const Space& s) {
-  std::uint64_t sum = 0;
-  for (const KeyGroup& group : s.groups) sum += group.bytes;
-  return sum;
-}
-
 Html space(const Overview& now) {
   const Space& s = now.space;
-  const std::uint64_t live = std::min(live_bytes(s), s.used_bytes);
-  const std::uint64_t history = s.used_bytes - live;
   const std::uint64_t free = s.file_bytes - std::min(s.used_bytes, s.file_bytes);
   const auto full_bar_bytes =
       static_cast<double>(std::max({s.quota_bytes, s.file_bytes, std::uint64_t{1}}));
@@ -196,16 +175,16 @@ Html space(const Overview& now) {
   out.text(binary_size_text(s.file_bytes)) << "</span> <span class=soft>";
   out.text(s.quota_bytes == 0 ? "(no quota)" : "of " + binary_size_text(s.quota_bytes) + " quota")
       << "</span>";
-  out << bar({{share(live), 0}, {share(history), 2}, {share(free), 1}}) << "<div class=legend>"
-      << legend("<rect class=s0 width=12 height=12 />", "current keys, about", live)
-      << legend("<rect class=s2 width=12 height=12 />", "old revisions and overhead, about",
-                history)
+  out << bar({{share(s.used_bytes), 0}, {share(free), 1}}) << "<div class=legend>"
+      << legend("<rect class=s0 width=12 height=12 />", "pages in use", s.used_bytes)
       << legend("<rect class=s1 width=12 height=12 />", "free pages", free) << "</div><dl>";
   out << pair("Keys", count_text(s.keys));
   out << pair(
       "Revisions since the last compaction",
       count_text(static_cast<std::uint64_t>(s.revision - std::max<std::int64_t>(s.compacted, 0))));
-  return out << "</dl>" << key_groups(s, now.names_hidden) << "</section>";
+  out << "</dl><p class=soft>These figures are exact. To measure the current keys and the old "
+         "revisions of each prefix, run on this member's machine:</p><code>";
+  return out.text(sizes_command(now), kLongestCommand) << "</code></section>";
 }
 
 // --- Clients -----------------------------------------------------------------------------------
@@ -222,15 +201,25 @@ Html clients(const Overview& now) {
   return out << "<dl>" << event_count("Expired", now.leases_expired, now) << "</dl></section>";
 }
 
+/// Renders everything before the part that a refresh replaces. The script fills in the banner.
 Html head(const Overview& now) {
+  Html out;
+  out << "<!doctype html><html lang=en><head><meta charset=utf-8>"
+         "<meta name=viewport content=\"width=device-width,initial-scale=1\">";
+  return out.title(shortened(now.self, kShownBytes) + " · Truss")
+         << kStyle
+         << "</head><body><div id=old><b role=alert>Out of date:</b> <b>this is the state of <span "
+            "id=age></span> ago.</b> <span id=cause></span> "
+            "Try the page of another member.</div><noscript><p><b>Without JavaScript, this page "
+            "does not refresh.</b></p></noscript>";
+}
+
+Html heading(const Overview& now) {
   const auto self =
       std::find_if(now.members.begin(), now.members.end(), [](const Member& m) { return m.self; });
   const bool leads = self != now.members.end() && self->leader;
   Html out;
-  out << "<!doctype html><html lang=en><head><meta charset=utf-8>"
-         "<meta name=viewport content=\"width=device-width,initial-scale=1\">"
-         "<meta http-equiv=refresh content=10><title>Truss member</title>"
-      << kStyle << "</head><body><header><h1>";
+  out << "<header><h1>";
   out.text(shortened(now.self, kShownBytes)) << "</h1><span>";
   if (now.members.size() == 1) {
     out << "single-member cluster";
@@ -248,13 +237,14 @@ Html head(const Overview& now) {
 
 std::string page(const Overview& now) {
   Html out;
-  out << head(now) << "<main>" << all_findings(now) << members_section(now) << traffic_sections(now)
-      << usage_sections(now) << events_section(now) << "<h2 class=part>This member</h2>"
-      << load(now) << latency(now) << space(now) << clients(now) << "</main><footer class=soft>";
+  out << head(now) << "<div id=state>" << heading(now) << "<main>" << all_findings(now)
+      << members_section(now) << traffic_sections(now) << usage_sections(now) << events_section(now)
+      << "<h2 class=part>This member</h2>" << load(now) << latency(now) << space(now)
+      << clients(now) << "</main><footer class=soft>";
   out.text("Compatible with etcd " + now.release + " · cluster " + now.cluster +
            " · percentiles are estimated from histograms · times are in UTC; the page refreshes "
            "every 10 seconds");
-  return (out << "</footer></body></html>\n").take();
+  return (out << "</footer></div><script>" << kScript << "</script></body></html>\n").take();
 }
 
 }  // namespace truss::ui

@@ -23,6 +23,8 @@ section.wide{grid-column:1/-1}
 .find{grid-column:1/-1;min-width:0;overflow-wrap:anywhere;border-radius:.6rem;padding:.8rem 1.1rem;border-left:.4rem solid;background:var(--notebg);border-color:var(--s0)}
 .find.stop{background:var(--stopbg);border-color:var(--stop)}.find.danger{background:var(--dangerbg);border-color:var(--danger)}
 .find.fine{background:none;border:0;padding:0 0 .2rem;color:var(--fine);font-weight:600}
+#old{display:none;position:sticky;top:0;z-index:1;margin-bottom:1rem;padding:.8rem 1.1rem;border-radius:.6rem;background:var(--stop);color:var(--page)}
+.old #old{display:block}.old main{filter:grayscale(1);opacity:.75}.old .fine{display:none}.unknown{grid-column:1/-1;margin:-.6rem 0 0}
 .sign{display:inline-block;width:1.4em;font-weight:700}.stop .sign{color:var(--stop)}.danger .sign{color:var(--danger)}
 code{display:block;width:fit-content;max-width:100%;overflow-x:auto;margin:.35rem 0 0;padding:.15rem .5rem;border-radius:.3rem;background:var(--page);
 border:1px solid var(--line);font:.85rem/1.5 ui-monospace,monospace}
@@ -35,13 +37,14 @@ svg.line polygon{fill:var(--s0);opacity:.13}svg.bar{width:100%;height:.75rem;bor
 .s0{fill:var(--s0)}.s1{fill:var(--s1)}.s2{fill:var(--s2)}.s3{fill:var(--s3)}.s4{fill:var(--s4)}
 .key{width:.7rem;height:.7rem;margin-right:.4rem}.legend{display:flex;flex-wrap:wrap;gap:.1rem 1.2rem}
 a{color:var(--s0)}footer{margin-top:1.2rem}
-td:first-child{min-width:6.5rem}.role{white-space:nowrap}.state bdi{overflow-wrap:normal}.part{grid-column:1/-1;margin:.6rem 0 -.4rem;font-size:1.2rem}
-.usage td{font-size:.875rem}.usage td:first-child{min-width:13rem}.usage .period th{padding-top:1rem;border-top:0}
+td:first-child{min-width:6.5rem}.role{white-space:nowrap}.members td bdi{overflow-wrap:break-word}.detail>bdi{display:inline-block;max-width:100%}.part{grid-column:1/-1;margin:.6rem 0 -.4rem;font-size:1.2rem}
+.usage td,.members td{font-size:.875rem}.usage td:first-child{min-width:13rem}.usage .period th{padding-top:1rem;border-top:0}
 .events{max-height:16rem;overflow-y:auto}.events td:first-child{white-space:nowrap;width:11rem}.events tr:first-child td{border:0}
-@media(max-width:48rem){section{grid-column:1/-1}body{padding:1rem .7rem 2rem}main{column-gap:0}.detail{display:none}td,th{padding-right:.5rem}
-.members,.members tbody{display:block}.members tr{display:flex;flex-wrap:wrap;gap:0 1rem;border-top:1px solid var(--line);padding:.35rem 0}
-.members tr:first-child{display:none}.members tr:nth-child(2){border:0}.members td{border:0;padding:0}.members td:first-child{flex-basis:100%}
-.members td[data-name]::before{content:attr(data-name) " ";color:var(--soft);font-size:.875rem}.events td:first-child{white-space:normal;width:6.5rem}}
+@media(max-width:48rem){section{grid-column:1/-1}body{padding:1rem .7rem 2rem}main{column-gap:0}td,th{padding-right:.5rem}
+.events td:first-child{white-space:normal;width:6.5rem}}
+@media(max-width:68rem){.members,.members tbody{display:block}.members tr{display:flex;flex-wrap:wrap;gap:0 1rem;border-top:1px solid var(--line);padding:.35rem 0}
+.members tr:first-child{display:none}.members tr:nth-child(2){border:0}.members td{border:0;padding:0}.members td:first-child{flex-basis:100%;min-width:0}
+.members td[data-name]::before{content:attr(data-name) " ";color:var(--soft);font-size:.875rem}}
 </style>)";
 
 }  // namespace truss::ui

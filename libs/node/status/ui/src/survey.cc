@@ -109,8 +109,8 @@ void Survey::ask_etcd(const RoundPtr& round, const Target& target, const std::st
   request_metrics(round, target);
 }
 
-/// Reads the database size and the applied index from the member's /metrics. After a failure, the
-/// member is skipped until its time in `next_scrape_`.
+/// Reads the database size, the quota and the applied index from the member's /metrics. After a
+/// failure, the member is skipped until its time in `next_scrape_`.
 void Survey::request_metrics(const RoundPtr& round, const Target& target) {
   const auto url = std::ranges::find_if(
       target.client_urls, [](const std::string& one) { return split_url(one).is_http(); });
@@ -125,6 +125,8 @@ void Survey::request_metrics(const RoundPtr& round, const Target& target) {
           return;
         }
         report->status.database_bytes = metric_value(metrics, "etcd_mvcc_db_total_size_in_bytes");
+        const auto quota = metric_value(metrics, "etcd_server_quota_backend_bytes");
+        if (quota > 0) report->status.quota_bytes = quota;
         report->applied = metric_value(metrics, "etcd_server_proposals_applied_total");
         // An etcd member that has applied nothing since its start reports 0.
         if (report->applied == 0) report->applied.reset();

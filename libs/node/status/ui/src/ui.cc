@@ -5,6 +5,8 @@
 
 #include "truss/ui/ui.h"
 
+#include <openssl/sha.h>
+
 #include <atomic>
 #include <optional>
 #include <utility>
@@ -13,8 +15,10 @@
 #include "admission.h"
 #include "cluster_view.h"
 #include "collector.h"
+#include "script.h"
 #include "survey.h"
 #include "truss/auth/errors.h"
+#include "truss/common/base64.h"
 #include "truss/common/coding.h"
 #include "truss/top/json.h"
 
@@ -55,14 +59,31 @@ const net::Metadata kJsonHeaders = {{"Content-Type", "application/json"},
                                     {"X-Content-Type-Options", "nosniff"},
                                     {"Cache-Control", "no-store"}};
 
-// These headers forbid scripts, external resources, framing and caching.
-const net::Metadata kHeaders = {{"Content-Type", "text/html; charset=utf-8"},
-                                {"Content-Security-Policy",
-                                 "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; "
-                                 "form-action 'none'; frame-ancestors 'none'"},
-                                {"X-Content-Type-Options", "nosniff"},
-                                {"Referrer-Policy", "no-referrer"},
-                                {"Cache-Control", "no-store"}};
+/// These headers allow only the page's own script and its requests to this member. They forbid
+/// external resources, framing and caching.
+net::Metadata page_headers() {
+  const std::string_view script = kScript.view();
+  std::string hash(SHA256_DIGEST_LENGTH, '\0');
+  SHA256(reinterpret_cast<const unsigned char*>(script.data()), script.size(),
+         reinterpret_cast<unsigned char*>(hash.data()));
+  return {
+      {"Content-Type", "text/html; charset=utf-8"},
+      {"Content-Security-Policy", "default-src 'none'; script-src 'sha256-" + base64_encode(hash) +
+                                      "'; connect-src 'self'; style-src 'unsafe-inline'; base-uri "
+                                      "'none'; form-action 'none'; frame-ancestors 'none'"},
+      {"X-Content-Type-Options", "nosniff"},
+      {"Referrer-Policy", "no-referrer"},
+      {"Cache-Control", "no-store"}};
+}
+
+/// Redirects `/ui/` to `/ui`. The route receives all paths below `/ui/`.
+void install_page_redirect(net::Server& net) {
+  net.add_http(
+      {.path = "/ui/", .handler = [](const net::HttpRequest& request, net::HttpReply reply) {
+         if (request.path != "/ui/") return reply.send(404, kTextHeaders, "404 page not found\n");
+         reply.send(302, {{"Location", "../ui"}}, "");
+       }});
+}
 
 void send_busy(net::HttpReply& reply) {
   reply.send(429, {kTextHeaders.front(), {"Retry-After", "1"}}, std::string(kBusy) + "\n");
@@ -127,9 +148,8 @@ struct Ui::Impl {
       Overview now = overview(hidden ? top::Names::kHidden : top::Names::kShown);
       if (web_request.view == View::kJson)
         return reply.send(200, kJsonHeaders, top::to_json(report_of(now)) + "\n");
-      collector.add_contents(now);
       link_members(now, web_request.visitors == Visitors::kClients);
-      reply.send(200, kHeaders, page(now));
+      reply.send(200, page_headers(), page(now));
     });
   }
 
@@ -157,10 +177,12 @@ struct Ui::Impl {
            {"remote-addr", web_request.remote},
            {"error", permission.refusal}});
     }
+    // A browser asks for another login only after status 401.
+    const int status = web_request.view == View::kPage ? 401 : permission.status;
     net::Metadata headers = kTextHeaders;
-    if (permission.status == 401)
+    if (status == 401)
       headers.emplace_back("WWW-Authenticate", "Basic realm=\"etcd\", charset=\"UTF-8\"");
-    reply.send(permission.status, headers,
+    reply.send(status, headers,
                "To see this page, log in as a user with permission to read every key.\n");
   }
 
@@ -253,12 +275,14 @@ Ui::~Ui() { stop(); }
 void Ui::stop() { impl_->stop(); }
 
 void Ui::install_page(net::Server& net, Visitors visitors) {
+  install_page_redirect(net);
   net.add_http(
       {.path = "/ui",
        .handler = std::bind_front(&Impl::accept_web_request, impl_.get(), View::kPage, visitors)});
 }
 
 void Ui::install_page_hint(net::Server& net) {
+  install_page_redirect(net);
   net.add_http(
       {.path = "/ui", .handler = [](const net::HttpRequest&, net::HttpReply reply) {
          reply.send(404, kTextHeaders,

@@ -146,6 +146,7 @@ struct MemberStatus {
   std::optional<double> requests_per_second{};  ///< set if the member reports its load
   std::optional<double> p99_seconds{};
   std::optional<Outage> down{};
+  std::optional<std::uint64_t> quota_bytes{};  ///< 0 if the member has no quota
 };
 
 /// What a member knows about one of its peers.
@@ -154,6 +155,7 @@ struct PeerView {
   std::optional<std::uint64_t> lag{};  ///< in raft entries; only the leader knows it
   std::string lag_reason{};
   std::optional<Outage> down{};
+  std::optional<double> round_trip_seconds{};  ///< of the latest probe
 };
 
 /// What one member reports to another.

@@ -37,4 +37,16 @@ struct UsageCell {
 /// Returns the figures of one row. `total` is the usage of all clients.
 std::vector<UsageCell> usage_cells(const Usage& usage, const Usage& total);
 
+/// One row of the tables of clients and prefixes.
+struct UsageRow {
+  std::string name;
+  Usage usage;
+};
+/// Returns the rows of the first `most` entries. If more than half a percent of the load of `total`
+/// is not in those rows, a last row has the rest.
+std::vector<UsageRow> usage_rows(const std::vector<Client>& clients, const Usage& total,
+                                 std::size_t most);
+std::vector<UsageRow> usage_rows(const std::vector<Prefix>& prefixes, const Usage& total,
+                                 std::size_t most);
+
 }  // namespace truss::top

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -31,8 +32,9 @@ struct Member {
   bool connected = true;  ///< whether the local member is connected to it
   /// Number of raft log entries by which the member is behind the leader.
   std::optional<std::uint64_t> lag{};
-  std::string lag_reason{};          ///< one sentence; may be empty
-  Latency round_trip{};              ///< measured from the local member
+  std::string lag_reason{};  ///< one sentence; may be empty
+  /// The round-trip times of this member's latest probes, in seconds, by the ID of the peer.
+  std::map<std::string, double> round_trips{};
   std::vector<std::string> peers{};  ///< peer URLs
   std::string page{};                ///< URL of the member's /ui page; empty if unknown
   top::MemberStatus status{};
@@ -46,13 +48,6 @@ struct Alarm {
   std::string member{};  ///< name of the affected member, or its ID
 };
 
-/// A group of keys with a common prefix.
-struct KeyGroup {
-  std::string prefix{};
-  std::uint64_t keys = 0;
-  std::uint64_t bytes = 0;  ///< total size, estimated from a sample of the keys
-};
-
 struct Space {
   std::uint64_t file_bytes = 0;
   std::uint64_t used_bytes = 0;   ///< the rest of the file is free for new data
@@ -61,8 +56,6 @@ struct Space {
   std::int64_t revision = 0;
   std::int64_t compacted = 0;  ///< revision of the last compaction
   bool auto_compacts = false;
-  /// Largest first; the group without a prefix holds all other keys.
-  std::vector<KeyGroup> groups{};
   bool disk_low = false;   ///< the disk is nearly full
   bool disk_full = false;  ///< only the member's disk reserve is left
   std::uint64_t disk_free_bytes = 0;
@@ -74,6 +67,13 @@ struct ChartPoint {
   double reads = 0;     ///< per second
   double log_sync = 0;  ///< p99 of the WAL fsync time, in seconds
   std::uint64_t file_bytes = 0;
+};
+
+/// The requests and bytes per second in the last minute, as the sum of the members' own rates.
+struct TrafficRates {
+  double requests = 0;
+  double bytes_in = 0;
+  double bytes_out = 0;
 };
 
 struct Overview {
@@ -109,12 +109,14 @@ struct Overview {
   std::uint64_t leases = 0;
   std::uint64_t leases_expired = 0;  ///< in the last 30 minutes
 
+  std::string data_dir{};
   std::string log_dir{};  ///< directory that holds the WAL
 
   WallTime wall_time{};
   /// The loaded certificates. Within each use, the first to expire comes first.
   std::vector<net::LoadedCertificate> certificates{};
 
+  TrafficRates traffic{};
   top::Load load{};                  ///< the load of all members that report theirs
   std::vector<top::Noisy> noisy{};   ///< unusually heavy clients, the worst first
   std::vector<top::Event> events{};  ///< newest first
@@ -137,6 +139,10 @@ struct Finding {
 
 /// Returns the findings for `now`, the most severe first. Has no side effects.
 std::vector<Finding> findings(const Overview& now);
+
+/// Returns what findings() cannot check on the members that respond, as phrases such as `the quota
+/// of s3`. Has no side effects.
+std::vector<std::string> unknowns(const Overview& now);
 
 /// Renders the whole page as UTF-8 HTML. All user-supplied data is escaped. Has no side effects.
 std::string page(const Overview& now);
