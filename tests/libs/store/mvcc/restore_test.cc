@@ -111,6 +111,24 @@ TEST_CASE("records in any order give each key its whole history and its newest l
   }
 }
 
+TEST_CASE("a change that arrives out of order moves at most one other change of its key") {
+  const KeyEntry::Ptr lock = KeyEntry::make("lock");
+  for (const bool tombstone : {true, false}) {
+    for (std::int64_t main = tombstone ? 201 : 200; main > 1; main -= 2) {
+      const std::vector before(lock->changes().begin(), lock->changes().end());
+      lock->restore_unordered({main, 0}, tombstone, main, 1, {});
+      int moved = 0;
+      for (std::size_t i = 0; i < before.size(); ++i)
+        moved += before[i].main != lock->changes()[i].main ? 1 : 0;
+      REQUIRE(moved <= 1);
+    }
+  }
+  lock->sort_changes();
+  CHECK(lock->changes().size() == 200);
+  CHECK(lock->created() == 200);
+  CHECK_FALSE(lock->live());
+}
+
 TEST_CASE("passes over ascending, nearly ascending and random keys give each key its history") {
   SeededRandom random(1);
   for (std::size_t round = 0; round < 96; ++round) {

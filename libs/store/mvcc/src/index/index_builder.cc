@@ -144,11 +144,11 @@ struct alignas(64) IndexBuilder::Shard {
 
   /// Returns false if the entry's changes must be sorted afterwards.
   bool add_change(KeyEntry& entry, const RecordFacts& record) {
-    if (!entry.restore_unordered(record.revision, record.tombstone, record.created, record.version,
-                                 {record.lease, record.size}))
-      return false;
-    if (record.lease != 0 && !entry.lease_of(entry.newest())) leases[&entry] = record.lease;
-    return true;
+    const auto [is_in_order, is_newest_put] =
+        entry.restore_unordered(record.revision, record.tombstone, record.created, record.version,
+                                {record.lease, record.size});
+    if (is_newest_put && !entry.lease_of(entry.newest())) leases[&entry] = record.lease;
+    return is_in_order;
   }
 
   /// Sorts the histories, and releases the table.

@@ -78,22 +78,27 @@ void KeyEntry::restore(Revision revision, bool tombstone, std::int64_t created,
   version_ = version;
 }
 
-/// The history always ends with the newest put and the deletions after it, in order.
-bool KeyEntry::restore_unordered(Revision revision, bool tombstone, std::int64_t created,
-                                 std::int64_t version, RecordTraits traits) {
+/// The last put of the history is always its newest. After each call with a put, that put is also
+/// the last item, so the search passes each deletion only once.
+KeyEntry::Restored KeyEntry::restore_unordered(Revision revision, bool tombstone,
+                                               std::int64_t created, std::int64_t version,
+                                               RecordTraits traits) {
   if (tombstone) traits = {};
+  const bool is_in_order = items_.empty() || last() < revision;
   items_.emplace_back() = {revision.main, static_cast<std::uint32_t>(revision.sub), tombstone,
                            traits.lease != 0, traits.size};
   largest_ = std::max(largest_, traits.size);
-  for (Item* at = &items_.back(); at != items_.data() && at[-1].revision() > revision; --at) {
-    std::swap(at[-1], *at);
-    if (!at->tombstone) return false;
+  if (tombstone) return {.is_in_order = is_in_order, .is_newest_put = false};
+  const auto put = std::find_if(items_.rbegin() + 1, items_.rend(),
+                                [](const Item& item) { return !item.tombstone; });
+  if (put != items_.rend() && put->revision() > revision) {
+    std::swap(*put, items_.back());
+    return {.is_in_order = false, .is_newest_put = false};
   }
-  if (tombstone) return true;
   created_ = created;
   version_ = version;
   store_lease(traits.lease);
-  return true;
+  return {.is_in_order = is_in_order, .is_newest_put = true};
 }
 
 void KeyEntry::sort_changes() {

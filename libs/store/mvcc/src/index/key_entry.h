@@ -143,10 +143,13 @@ class KeyEntry {
   void tombstone(Revision revision);
   void restore(Revision revision, bool tombstone, std::int64_t created, std::int64_t version,
                RecordTraits traits = {});
-  /// Like restore(), for changes that arrive in any order. Returns false if a newer put is known.
-  /// sort_changes() must then be called before the history is read.
-  bool restore_unordered(Revision revision, bool tombstone, std::int64_t created,
-                         std::int64_t version, RecordTraits traits);
+  struct Restored {
+    bool is_in_order;  ///< If not, sort_changes() must be called before the history is read.
+    bool is_newest_put;
+  };
+  /// Like restore(), for changes that arrive in any order. It takes amortized constant time.
+  Restored restore_unordered(Revision revision, bool tombstone, std::int64_t created,
+                             std::int64_t version, RecordTraits traits);
   void sort_changes();
   /// Drops the changes that a compaction at `at` makes unreachable. A deletion at `at` itself
   /// stays, as in etcd since 3.4.34 and 3.5.16.
