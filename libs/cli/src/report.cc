@@ -174,17 +174,12 @@ std::string Table::box() const { return lay_out(texts(true), console_columns());
 
 void Table::write_json(JsonWriter& json) const {
   json.begin_array();
-  for (std::size_t row = 0; row < rows_.size(); ++row) {
+  for (const auto& row : rows_) {
     json.begin_object();
-    write_row(json, row);
+    for (std::size_t i = 0; i < columns_.size(); ++i) write_cell(json, columns_[i].key, row[i]);
     json.end_object();
   }
   json.end_array();
-}
-
-void Table::write_row(JsonWriter& json, std::size_t row) const {
-  for (std::size_t i = 0; i < columns_.size(); ++i)
-    write_cell(json, columns_[i].key, rows_[row][i]);
 }
 
 std::string Table::render(Format format) const {

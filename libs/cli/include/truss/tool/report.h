@@ -133,8 +133,6 @@ class Table {
   std::string text() const;
   std::string box() const;
   void write_json(JsonWriter& json) const;
-  /// The fields of one row alone, inside an object that the caller opens and closes.
-  void write_row(JsonWriter& json, std::size_t row) const;
   /// The one asked for, with a line end.
   std::string render(Format format) const;
 
