@@ -39,7 +39,8 @@ def crash_with_unapplied_entries(member):
         update(member, "first", f"value {number}")
     seen = state(member), member.revision()
     member.kill()
-    assert json.loads(walctl("survey", "-o", "json", member.data).out)[0]["revision"] < seen[1]
+    assert walctl("info", "-o", "json", member.data).json["db"]["revision"] < seen[1]
+    assert json.loads(walctl("survey", "-o", "json", member.data).out)[0]["revision"] == seen[1]
     return seen
 
 
