@@ -19,17 +19,23 @@
 namespace truss::bolttool {
 namespace {
 
-/// Returns the history that is missing from the database at `path`, or nullopt if the file is not a
-/// readable etcd database.
-std::optional<schema::MissingHistory> missing_of(FileSystem& fs, const std::string& path) {
+/// Returns what `scan` finds in the database at `path`, or nullopt if the file is not a readable
+/// etcd database.
+template <class Found>
+std::optional<Found> scan_history(FileSystem& fs, const std::string& path,
+                                  Result<Found> (*scan)(bolt::Tx&)) {
   const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
   if (!db) return std::nullopt;
   auto tx = (*db)->begin_read();
   if (!tx) return std::nullopt;
   const auto keys = tx->bucket(schema::bucket_name(schema::BucketId::kKey));
   if (!keys || !*keys) return std::nullopt;
-  auto missing = schema::missing_history(*tx);
-  return missing ? std::optional(*std::move(missing)) : std::nullopt;
+  auto found = scan(*tx);
+  return found ? std::optional(*std::move(found)) : std::nullopt;
+}
+
+bool has_readable_history(FileSystem& fs, const std::string& path) {
+  return scan_history(fs, path, schema::missing_revisions).has_value();
 }
 
 /// Marks the missing revisions as compacted, so that no client mistakes a partial history for a
@@ -236,14 +242,14 @@ bool Salvaged::may_lack_records() const {
 
 Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& salvaged) {
   TRUSS_TRY(check_snapshot_hash(fs, files.source, salvaged));
-  if (!missing_of(fs, files.result)) {
+  if (!has_readable_history(fs, files.result)) {
     if (!has_etcd_buckets(fs, files.result)) return {};
     TRUSS_TRY(drop_invalid_records(fs, files.result, salvaged.report));
     if (const std::uint64_t count = salvaged.report.invalid_records; count > 0)
       salvaged.damage.push_back(
           "records of the bucket key that cannot be decoded and were skipped: " +
           std::to_string(count));
-    if (!missing_of(fs, files.result)) {
+    if (!has_readable_history(fs, files.result)) {
       salvaged.damage.emplace_back(
           "etcd's bucket key or meta is unusable, so the WAL was not replayed");
       return {};
@@ -252,7 +258,7 @@ Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& sa
   const auto facts = waltool::read_db(fs, files.result);
   waltool::SalvageLosses losses = losses_of(salvaged.report, facts ? facts->meta : schema::Meta());
   TRUSS_TRY(replay_wal(fs, files, losses, salvaged));
-  salvaged.missing = missing_of(fs, files.result);
+  salvaged.missing = scan_history(fs, files.result, schema::missing_history);
   if (!salvaged.missing) return {};
   TRUSS_TRY(mark_missing(fs, files.result, *salvaged.missing));
   // The remaining records reveal no loss among compacted revisions or inside a revision.
