@@ -4,6 +4,7 @@
 #include <absl/container/flat_hash_set.h>
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include "bucket_scan.h"
@@ -21,13 +22,14 @@ class VersionCheck {
   /// Checks that a put's version follows the key's previous version. The first record left by a
   /// compaction, which is `compacted`, may have any version.
   void add(const KeyValueView& kv, bool tombstone, bool compacted) {
-    const auto [it, fresh] = keys_.try_emplace(fingerprint(kv.key));
+    const Fingerprint key = fingerprint(kv.key);
+    const auto [it, fresh] = keys_[key.high % keys_.size()].try_emplace(key);
     Newest& newest = it->second;
     const bool follows =
         tombstone || kv.version == 1 || (fresh && compacted) ||
         (newest.create_revision == kv.create_revision && newest.version + 1 == kv.version);
     newest = tombstone ? Newest() : Newest{kv.create_revision, kv.version};
-    if (follows || !with_gap_.insert(it->first).second) return;
+    if (follows || !with_gap_.insert(key).second) return;
     first_names_.emplace(kv.key);
     if (first_names_.size() > MissingHistory::kMaxKeys)
       first_names_.erase(std::prev(first_names_.end()));
@@ -45,7 +47,8 @@ class VersionCheck {
     std::int64_t version = 0;
   };
 
-  absl::flat_hash_map<Fingerprint, Newest, FingerprintHash> keys_;
+  /// A hash table briefly needs half as much memory again when it grows, so there are many.
+  std::array<absl::flat_hash_map<Fingerprint, Newest, FingerprintHash>, 64> keys_;
   absl::flat_hash_set<Fingerprint, FingerprintHash> with_gap_;
   std::set<std::string> first_names_;  ///< of the keys `with_gap_`
 };
