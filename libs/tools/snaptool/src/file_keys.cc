@@ -8,6 +8,29 @@
 namespace truss::snaptool {
 namespace {
 
+/// Tests whether lookups find the records of a walk, which ignores the keys of branch pages. If a
+/// lookup finds the first and the last record of a run within one page, it finds those in between.
+class LookupCheck {
+ public:
+  explicit LookupCheck(bolt::Bucket& keys) : keys_(keys) {}
+
+  void add(const Record& record) {
+    if (record.key.data() != last_.value.data() + last_.value.size())
+      passed_ = passed() && finds(record);
+    last_ = record;
+  }
+  bool passed() { return passed_ && (last_.key.empty() || finds(last_)); }
+
+ private:
+  bool finds(const Record& record) {
+    return keys_.get(record.key).value_or(std::nullopt).has_value();
+  }
+
+  bolt::Bucket& keys_;
+  Record last_;
+  bool passed_ = true;
+};
+
 class FileKeys final : public KeySource {
  public:
   FileKeys(bolt::Bucket keys, std::int64_t revision, Fields fields)
@@ -15,17 +38,19 @@ class FileKeys final : public KeySource {
 
   Result<> read(bolt::Tx& tx, const KeyFilter& select) {
     TRUSS_ASSIGN(const Revisions revisions, read_revisions(tx));
-    // A walk ignores the keys of branch pages. Without checksums, only a lookup verifies them.
+    LookupCheck lookups(keys_);
+    // Page checksums already verify the branch pages.
     const bool look_up = fields_ == Fields::kAll && !tx.view().checksums;
     TRUSS_TRY(for_each_record(tx, {}, [&](const Record& record) -> Result<bool> {
       if (record.revision.main > revision_) return false;
       if (record.value.empty()) return true;
       TRUSS_ASSIGN(const auto kv, decode(record));
       if (!select(record, kv.key)) return true;
-      if (look_up && !lookups_fail_) lookups_fail_ = !keys_.get(record.key).value_or(std::nullopt);
+      if (look_up) lookups.add(record);
       records_.add(record, kv.key, kv.version != 1 && record.revision.main > revisions.compact);
       return true;
     }));
+    lookups_fail_ = !lookups.passed();
     records_.sort();
     return {};
   }
