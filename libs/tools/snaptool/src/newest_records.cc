@@ -4,6 +4,7 @@
 #include "newest_records.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "truss/bolt/page.h"
 #include "truss/common/check.h"
@@ -37,13 +38,29 @@ ByteView NewestRecords::Entry::revision() const {
 void NewestRecords::add(const Record& record, ByteView key, bool replaces) {
   TRUSS_CHECK(record.key.data() + record.key.size() == record.value.data());
   const std::ptrdiff_t key_offset = key.empty() ? 0 : key.data() - record.value.data();
-  entries_.push_back({.value = record.value.data(),
-                      .digit = 0,
-                      .value_size = static_cast<std::uint32_t>(record.value.size()),
-                      .key_offset = static_cast<std::uint32_t>(key_offset),
-                      .key_size = static_cast<std::uint32_t>(key.size()),
-                      .tombstone = record.tombstone});
+  const Entry entry{.value = record.value.data(),
+                    .digit = replaces ? std::hash<ByteView>()(key) : 0,
+                    .value_size = static_cast<std::uint32_t>(record.value.size()),
+                    .key_offset = static_cast<std::uint32_t>(key_offset),
+                    .key_size = static_cast<std::uint32_t>(key.size()),
+                    .tombstone = record.tombstone};
+  if (replaces && overwrite_recent(entry)) return;
+  entries_.push_back(entry);
   if (replaces && ++replaced_ >= std::max(batch_, entries_.size() / 2)) sort();
+}
+
+/// Spares the sort the versions of keys that change often. If it returns false, the caller appends
+/// the entry.
+bool NewestRecords::overwrite_recent(const Entry& entry) {
+  std::size_t& position = recent_[entry.digit % recent_.size()];
+  const bool found = position < entries_.size() && entries_[position].digit == entry.digit &&
+                     entries_[position].key() == entry.key();
+  if (found) {
+    entries_[position] = entry;
+  } else {
+    position = entries_.size();
+  }
+  return found;
 }
 
 /// Returns how many further bytes all keys of a group share. The search is limited, because a
@@ -102,9 +119,15 @@ void NewestRecords::sort() {
 }
 
 Result<Record> NewestRecords::at(std::size_t position) const {
-  constexpr std::uint64_t kPrefetchBytes = 256;
-  if (const std::size_t later = position + kPrefetchDistance; later < entries_.size())
-    bolt::prefetch_bytes(entries_[later].revision().data(), kPrefetchBytes);
+  // Each record is in another memory page. In a batch, the CPU translates their addresses together.
+  constexpr std::size_t kBatch = 32, kPrefetchBytes = 256;
+  if (position % kBatch == 0) {
+    const std::size_t end = std::min(position + kBatch, entries_.size());
+    for (std::size_t offset = 0; offset < kPrefetchBytes; offset += 64) {
+      for (std::size_t i = position; i < end; ++i)
+        bolt::prefetch_line(entries_[i].revision().data() + offset);
+    }
+  }
   const Entry& entry = entries_[position];
   TRUSS_ASSIGN(const auto decoded, schema::decode_revision(entry.revision()));
   return Record{decoded.revision, false, entry.revision(), {entry.value, entry.value_size}};

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <vector>
 
@@ -15,15 +16,15 @@ class NewestRecords {
   /// Replaced records are dropped when there are `batch` of them and they are half of all records.
   explicit NewestRecords(std::size_t batch = 1 << 17) : batch_(batch) {}
 
-  /// Adds a record whose value follows its revision in memory, as in a bolt page, and outlives this
-  /// object. `key` lies within that value. `replaces` tells whether the key probably has an older
-  /// record, and affects only time and memory.
+  /// Adds the next record in revision order, whose value follows its revision in memory, as in a
+  /// bolt page, and outlives this object. `key` lies within that value. `replaces` tells whether
+  /// the key probably has an older record, and affects only time and memory.
   void add(const Record& record, ByteView key, bool replaces);
   /// Sorts the records, and drops the replaced ones and the tombstones.
   void sort();
 
   std::size_t size() const { return entries_.size(); }
-  /// Returns a record after sort(), and prefetches a later one. *Errors:* kCorruption.
+  /// Returns a record after sort(), and prefetches the following ones. *Errors:* kCorruption.
   Result<Record> at(std::size_t position) const;
 
  private:
@@ -32,7 +33,7 @@ class NewestRecords {
     ByteView key() const { return {value + key_offset, key_size}; }
 
     const char* value;
-    std::uint64_t digit;  ///< the part of the key that is being sorted
+    std::uint64_t digit;  ///< the key's hash, or during a sort a part of the key
     std::uint32_t value_size;
     std::uint32_t key_offset;
     std::uint32_t key_size;
@@ -46,12 +47,14 @@ class NewestRecords {
     bool same_key;
   };
 
+  bool overwrite_recent(const Entry& entry);
   static std::size_t shared_bytes(const Group& group);
   static void split(const Group& group, std::vector<Group>& pending);
 
   const std::size_t batch_;
   std::size_t replaced_ = 0;
   std::vector<Entry> entries_;
+  std::array<std::size_t, 4096> recent_{};  ///< positions in `entries_`, by hash
 };
 
 }  // namespace truss::snaptool

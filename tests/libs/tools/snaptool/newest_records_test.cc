@@ -63,15 +63,17 @@ TEST_CASE("the newest records are those of an ordered map, whatever the keys hav
   }
 }
 
-TEST_CASE("many versions of few keys take the memory of one batch") {
-  StoredRecords records(100);
-  std::size_t most = 0;
-  for (int i = 0; i < 5000; ++i) {
-    records.add(std::to_string(i % 10), false);
-    most = std::max(most, records.newest.size());
+TEST_CASE("memory depends on the number of keys, and not on the number of their versions") {
+  for (const std::size_t keys : {10U, 10000U}) {
+    StoredRecords records(100);
+    std::size_t most = 0;
+    for (std::size_t i = 0; i < 50000; ++i) {
+      records.add(std::to_string(i % keys), false);
+      most = std::max(most, records.newest.size());
+    }
+    CHECK(most <= 2 * keys + 100);
+    CHECK(records.sorted() == NewestRevisions(records.model.begin(), records.model.end()));
   }
-  CHECK(most <= 110);
-  CHECK(records.sorted().size() == 10);
 }
 
 TEST_CASE(
