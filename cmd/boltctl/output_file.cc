@@ -11,9 +11,9 @@
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
-#include "truss/waltool/newer_entries.h"
 #include "truss/waltool/output_path.h"
 #include "truss/waltool/salvage_mark.h"
+#include "truss/waltool/wal_tail.h"
 
 namespace truss::boltctl {
 namespace {

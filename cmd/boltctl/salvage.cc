@@ -26,9 +26,9 @@
 #include "truss/tool/size_option.h"
 #include "truss/wal/segment.h"
 #include "truss/waltool/evidence.h"
-#include "truss/waltool/newer_entries.h"
 #include "truss/waltool/salvage_mark.h"
 #include "truss/waltool/situation.h"
+#include "truss/waltool/wal_tail.h"
 
 namespace truss::boltctl {
 namespace {

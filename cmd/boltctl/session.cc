@@ -8,8 +8,8 @@
 #include "truss/tool/checked_output.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/input_kind.h"
-#include "truss/waltool/newer_entries.h"
 #include "truss/waltool/situation.h"
+#include "truss/waltool/wal_tail.h"
 
 namespace truss::boltctl {
 

@@ -260,6 +260,18 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
                          tool::command_line({"boltctl", "check", path})};
 }
 
+/// Returns why the other commands reject the stopped member's directory `dir` although its database
+/// is sound by itself, or an empty string. A missing WAL is no fault of the files that exist.
+Result<std::string> fault_against_wal(FileSystem& fs, const std::string& dir, bool has_checksums) {
+  using enum waltool::Depth;
+  // Without page checksums, only the WAL can reveal a changed value.
+  const auto tail = waltool::read_tail(fs, dir, "", has_checksums ? kFiles : kDatabase);
+  if (tail) return tail->plan.problem;
+  if (tail.error().code == Code::kNotFound) return std::string();
+  if (tail.error().code == Code::kCorruption) return tail.error().message;
+  return Unexpected(tail.error());
+}
+
 int verify(Session& session, const InspectArguments& args, tool::Console& console) {
   prepare_sources(session, args.place, {args.file}, console);
   if (archive::names_archive(session.files, args.file))
@@ -297,6 +309,16 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   // A salvage neither removes a key without its lease nor fills a gap in an intact file.
   using enum schema::FaultKind;
   const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;
+  if (found->faults == 0 && !found->running && names_data_dir(session, args.file)) {
+    const auto fault = fault_against_wal(session.files, args.file, found->page_checksums);
+    if (!fault) return report(console, fault.error());
+    if (!fault->empty()) {
+      faults = {{args.file, *fault}};
+      next = tool::command_line({"walctl", "fsck", args.file});
+      found->faults = 1;
+      found->kinds = {kInvalid};
+    }
+  }
   if (other) {
     faults = {{db, other->what}};
     found->faults = 1;
@@ -314,7 +336,7 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
     next = tool::command_line({"etcdctl", "del", "--", found->key_without_lease});
   } else if (only_gaps) {
     next = tool::command_line({"snapctl", "restore", "--help"});
-  } else if (found->faults > 0) {
+  } else if (found->faults > 0 && next.empty()) {
     next = waltool::advice_for_corrupt_file(session.files, db).next;
   }
   const char* verdict = only_trailer               ? "unverified"

@@ -11,7 +11,7 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
-#include "truss/waltool/newer_entries.h"
+#include "truss/waltool/wal_tail.h"
 
 // Opens the sources that commands read: snapshots, data directories, backup archives and running
 // members. If a source is corrupt but still readable, `session.damage` describes the corruption,

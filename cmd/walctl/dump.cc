@@ -12,7 +12,6 @@
 #include "truss/snap/snap_file.h"
 #include "truss/tool/exit_code.h"
 #include "truss/waltool/entries.h"
-#include "truss/waltool/scan.h"
 
 namespace truss::walctl {
 namespace {

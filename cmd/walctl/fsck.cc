@@ -159,7 +159,7 @@ Error with_forecast(Session& session, Error error) {
   if (error.code != Code::kNotFound || own.db.empty() || !tool::next_after(error).empty())
     return error;
   own.wal = session.wal_dir;
-  const auto evidence = waltool::gather_without_wal(session.files, own);
+  const auto evidence = waltool::Directory(session.files, own).read(waltool::Depth::kSnapDir);
   // A member bootstraps on the empty database that a failed first start has left.
   if (!evidence || (evidence->db && evidence->db->meta.consistent_index == 0)) return error;
   if (const auto member = waltool::forecast_member(session.files, own, *evidence))

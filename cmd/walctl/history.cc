@@ -14,7 +14,6 @@
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
 #include "truss/tool/seconds_option.h"
-#include "truss/waltool/key_history.h"
 #include "truss/waltool/revisions.h"
 #include "truss/waltool/write_totals.h"
 

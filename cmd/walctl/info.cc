@@ -8,8 +8,8 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/judge.h"
-#include "truss/waltool/unread_input.h"
 #include "truss/waltool/wal_tail.h"
 
 namespace truss::walctl {

@@ -4,7 +4,7 @@
 
 #include "truss/tool/exit_code.h"
 #include "truss/tool/progress.h"
-#include "truss/waltool/unread_input.h"
+#include "truss/waltool/directory.h"
 
 // `coverage_` records which entries were read and which parts of the WAL were unreadable. In a WAL
 // that is in use, a write in progress looks like corruption, so drop_transient_faults() scans

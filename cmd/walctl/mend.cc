@@ -147,8 +147,8 @@ struct Repairer {
   Result<int> run() {
     // The advice for a missing WAL would replace a directory that holds lost writes.
     if (!session.locate(options.dir)) {
-      const auto rest =
-          waltool::gather_without_wal(session.files, datadir::find(session.files, options.dir));
+      const auto rest = waltool::Directory(session.files, datadir::find(session.files, options.dir))
+                            .read(waltool::Depth::kSnapDir);
       if (rest) TRUSS_TRY(waltool::check_no_lost_commit(*rest));
     }
     TRUSS_ASSIGN(const auto directory, read());

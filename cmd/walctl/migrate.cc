@@ -7,8 +7,8 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/unread_input.h"
 
 namespace truss::walctl {
 namespace {

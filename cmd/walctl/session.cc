@@ -13,8 +13,8 @@
 #include "truss/tool/progress.h"
 #include "truss/tool/prose.h"
 #include "truss/tool/report.h"
-#include "truss/waltool/start.h"
-#include "truss/waltool/unread_input.h"
+#include "truss/waltool/directory.h"
+#include "truss/waltool/member_start.h"
 
 namespace truss::walctl {
 namespace {

@@ -14,7 +14,7 @@
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "truss/tool/values.h"
-#include "truss/waltool/unread_input.h"
+#include "truss/waltool/directory.h"
 
 namespace truss::walctl {
 namespace {

@@ -54,5 +54,5 @@ truss_library(waltool
     src/directory.cc
     src/salvage_mark.cc
   PUBLIC display common raft cluster schema snap tool wal apply datadir recovery
-  PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set spdlog::spdlog)
+  PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::strings spdlog::spdlog)
 target_link_libraries(truss_waltool PRIVATE $<TARGET_NAME_IF_EXISTS:fmt::fmt>)

@@ -234,9 +234,7 @@ class Trial {
     const Output fsck = run("walctl fsck @ -o json");
     const bool reports = fsck.code != 0 || fsck.says("the database has a fault");
     expect(verify_.code == 0 || reports, "fsck misses what verify finds", verify_);
-    // Only fsck can compare values with the WAL.
-    const bool has_caveat = !subject_.is_protected() && verify_.says("pages have no checksums");
-    expect(!reports || verify_.code != 0 || has_caveat, "verify misses what fsck finds", fsck);
+    expect(!reports || verify_.code != 0, "verify misses what fsck finds", fsck);
     for (const std::string& line : kWalReaders) {
       const Output output = run(line);
       const auto known = database_fields(subject_.right.at(line) + subject_.earlier.at(line));

@@ -152,6 +152,21 @@ TEST_CASE("fsck and verify agree about a user that cannot be decoded") {
   }
 }
 
+TEST_CASE("verify rejects a directory for a value that only its WAL reveals as wrong") {
+  Tools tools(changed_member([](bolt::Tx& tx) {
+    const auto last = tx.bucket("key").value().value().cursor().last().value().value();
+    schema::KeyValueView kv = schema::decode_key_value(last.value).value();
+    kv.value = "changed";
+    put(tx, "key", std::string(last.key), schema::encode_key_value(kv).view());
+  }));
+  for (const char* line : {"snapctl verify /data", "snapctl status /data", "walctl fsck /data"}) {
+    const Output output = tools.run(line);
+    CHECK_MESSAGE((output.code != 0 && output.says("differs from its put in the WAL")), line);
+  }
+  CHECK(tools.run("snapctl verify /data").says("next: walctl fsck /data"));
+  CHECK(tools.run("snapctl verify /data/member/snap/db --skip-hash-check").code == 0);
+}
+
 TEST_CASE("a check says what it could not verify, and which members the file lists") {
   Tools tools(stored().etcd_member);
   CHECK(tools.run("boltctl check /data").says("only the structure was checked"));

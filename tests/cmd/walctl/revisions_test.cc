@@ -11,6 +11,7 @@
 #include "truss/schema/revision.h"
 #include "truss/test_support/artefacts.h"
 #include "truss/test_support/temp_dir.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
@@ -99,7 +100,7 @@ TEST_CASE("revisions: the effect of each entry is the one that the applier produ
   const auto dir = without_zeros(copy, test_support::unpacked("cluster3.tar.xz") + "/c1.etcd");
   const auto effects = waltool::entry_effects(machine, dir).value();
   REQUIRE_FALSE(effects.empty());
-  const auto evidence = waltool::gather(machine, dir).value();
+  const auto evidence = waltool::Directory(machine, dir).read().value();
   REQUIRE(bolt::DB::open(machine, copy / "db", {}));
   std::int64_t before = 1;
   const auto compare = [&](raft::Index index, std::int64_t now) {

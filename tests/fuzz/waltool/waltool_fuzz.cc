@@ -1,6 +1,7 @@
 #include "sim_names.h"
 #include "truss/common/check.h"
 #include "truss/common/testing/sim_file_system.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/fields.h"
 #include "truss/waltool/operation.h"
@@ -71,9 +72,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   put(fs, bytes);
   // Without a data directory, walctl would never write a new WAL.
   const DataDir dir{.wal = "/w", .data = "/"};
-  const Evidence evidence = gather(fs, dir).value();
+  const Evidence evidence = Directory(fs, dir).read().value();
   const Judgement judgement = judge(evidence);
-  TRUSS_CHECK(judge(gather(fs, dir).value()).verdict == judgement.verdict);
+  TRUSS_CHECK(judge(Directory(fs, dir).read().value()).verdict == judgement.verdict);
   decode_all(fs, dir);
   TRUSS_CHECK(read_file(fs, kPath).value() == bytes, "looking changed the log");
 
@@ -83,7 +84,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     return 0;
   }
   TRUSS_CHECK(repaired.has_value(), "an allowed repair failed");
-  const Evidence after = gather(fs, dir).value();
+  const Evidence after = Directory(fs, dir).read().value();
   const Judgement verdict = judge(after);
   TRUSS_CHECK(verdict.verdict == Verdict::kClean, "a repaired log is not CLEAN");
   TRUSS_CHECK(verdict.committed >= judgement.committed, "a repair forgot what is committed");

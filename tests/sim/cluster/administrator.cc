@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libs/tools/waltool/sim_names.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/repair.h"
 
 namespace truss::simulator {
@@ -12,8 +13,7 @@ constexpr Duration kAdminTimeout = 3s;
 
 Result<bool> run_walctl_repair(testing::SimFileSystem& files, const std::string& data_dir) {
   TRUSS_ASSIGN(const auto dir, waltool::locate(files, data_dir));
-  TRUSS_ASSIGN(auto evidence, waltool::gather(files, dir));
-  TRUSS_TRY(waltool::examine_db(files, dir, evidence));
+  TRUSS_ASSIGN(const auto evidence, waltool::Directory(files, dir).read(waltool::Depth::kDatabase));
   const waltool::Judgement judgement = waltool::judge(evidence);
   walctl_test::SimNames names(files);
   testing::SimProcess process;

@@ -9,7 +9,6 @@
 #include "truss/schema/revision.h"
 #include "truss/snap/image.h"
 #include "truss/waltool/evidence.h"
-#include "truss/waltool/newer_entries.h"
 #include "truss/waltool/wal_tail.h"
 
 // salvage_history() runs after the page-level salvage, and changes its result in these steps:
@@ -139,7 +138,7 @@ bool has_etcd_buckets(FileSystem& fs, const std::string& path) {
 /// Reports a WAL that cannot supply every acknowledged write after the database `dir.db`, by the
 /// rule with which `snapctl cut` rejects a directory.
 void check_wal_tail(FileSystem& fs, const waltool::DataDir& dir, Salvaged& salvaged) {
-  const auto evidence = waltool::gather(fs, dir);
+  const auto evidence = waltool::Directory(fs, dir).read();
   if (evidence && !evidence->db) return;  // salvage_history() reports an unusable database.
   const std::string loss =
       evidence ? waltool::plan_tail(*evidence).problem : evidence.error().message;

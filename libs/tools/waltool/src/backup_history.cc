@@ -1,11 +1,10 @@
-#include "backup_history.h"
-
 #include <fmt/format.h>
 
 #include <map>
 #include <optional>
 #include <variant>
 
+#include "db_against_log.h"
 #include "history/history.h"
 #include "request.h"
 #include "truss/bolt/bolt.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "backup_history.h"
+#include "db_against_log.h"
 #include "number.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/forwarding_files.h"
@@ -174,9 +174,8 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const 
   BackupPlan plan{backup, image.image_bytes, DataDir::in_member(dir.member)};
   plan.dir.wal = dir.wal;
   FilesWithBackup files(fs, plan);
-  Directory replaced(files, plan.dir);
-  TRUSS_TRY(replaced.read(Depth::kStart));
-  Evidence& with = plan.evidence = replaced.evidence();
+  Evidence& with = plan.evidence;
+  TRUSS_ASSIGN(with, Directory(files, plan.dir).read(Depth::kStart));
   if (!with.db || with.db_is(DatabaseCondition::kCorrupt) || with.examination.previous)
     return fail(Code::kCorruption, backup + ": the backup is unusable: " + with.database.error);
   plan.judgement = judge(with);

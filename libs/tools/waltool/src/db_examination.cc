@@ -12,7 +12,7 @@
 #include "truss/schema/content_check.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/unlocked_files.h"
-#include "truss/waltool/evidence.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/value_check.h"
 
 // Implements examine_db(), which runs three checks and records their findings in the Evidence:
@@ -235,18 +235,19 @@ void report_tolerated(const ToleratedFaults& tolerated, Evidence& evidence) {
 
 }  // namespace
 
-Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
-                    const std::function<void(double)>& progress) {
-  if (!evidence.has_db() || evidence.db_is(DatabaseCondition::kEmpty)) return {};
-  tool::UnlockedFiles files(fs);
+Result<> Directory::examine_db(const Progress& progress) {
+  if (!evidence_.has_db() || evidence_.db_is(DatabaseCondition::kEmpty)) return {};
+  tool::UnlockedFiles files(*fs_);
   EarlierFindings found;
-  if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress, found));
-  if (evidence.examination.doubt != Examination::Doubt::kKeptChanging)
-    check_previous_transaction(files, dir.db, evidence);
-  if (!evidence.db || evidence.examination.previous || evidence.db_is(DatabaseCondition::kCorrupt))
+  if (evidence_.db)
+    TRUSS_TRY(examine_newest(files, paths_, evidence_, progress.database_share, found));
+  if (evidence_.examination.doubt != Examination::Doubt::kKeptChanging)
+    check_previous_transaction(files, paths_.db, evidence_);
+  if (!evidence_.db || evidence_.examination.previous ||
+      evidence_.db_is(DatabaseCondition::kCorrupt))
     return {};
-  TRUSS_TRY(examine_values(files, dir, evidence, found));
-  report_tolerated(found.tolerated, evidence);
+  TRUSS_TRY(examine_values(files, paths_, evidence_, found));
+  report_tolerated(found.tolerated, evidence_);
   return {};
 }
 

@@ -46,10 +46,7 @@ Result<bool> may_create_revisions(FileSystem& fs, const WalTail& tail) {
   TRUSS_TRY(entries([&](const raft::Entry& entry) {
     if (found || entry.type != raft::EntryType::kNormal) return Result<>();
     const LoggedRequest op = decode_request(entry.data.view());
-    found = std::holds_alternative<mvcc::PutRequest>(op) ||
-            std::holds_alternative<mvcc::DeleteRangeRequest>(op) ||
-            std::holds_alternative<mvcc::TxnRequest>(op) ||
-            std::holds_alternative<apply::LeaseRevokeRequest>(op);
+    found = may_write_keys(op) || std::holds_alternative<apply::LeaseRevokeRequest>(op);
     return Result<>();
   }));
   return found;
@@ -70,27 +67,25 @@ Result<> copy_starting_database(FileSystem& fs, const WalTail& tail, const std::
 
 }  // namespace
 
-Result<> Directory::read(Depth depth, const Progress& progress) {
+Result<Evidence> Directory::read(Depth depth, const Progress& progress) {
   const auto lacks = [&](Depth part) { return depth_ < part && part <= depth; };
-  if (lacks(Depth::kFiles)) {
-    TRUSS_ASSIGN(evidence_, gather(*fs_, paths_, progress.wal_bytes));
-    depth_ = Depth::kFiles;
+  if (lacks(Depth::kSnapDir) || lacks(Depth::kFiles)) {
+    TRUSS_ASSIGN(evidence_, depth == Depth::kSnapDir ? gather_without_wal() : gather(progress));
+    depth_ = std::min(depth, Depth::kFiles);
   }
-  if (lacks(Depth::kDatabase))
-    TRUSS_TRY(examine_db(*fs_, paths_, evidence_, progress.database_share));
+  if (lacks(Depth::kDatabase)) TRUSS_TRY(examine_db(progress));
   if (lacks(Depth::kStart)) evidence_.member = forecast_member(*fs_, paths_, evidence_);
   depth_ = std::max(depth_, depth);
-  return {};
+  return evidence_;
 }
 
 const Evidence& Directory::evidence() const {
-  TRUSS_CHECK(depth_ >= Depth::kFiles, "the directory has not been read");
+  TRUSS_CHECK(depth_ > Depth::kNothing, "the directory has not been read");
   return evidence_;
 }
 
 Result<Evidence> Directory::evidence_for_edit() {
-  TRUSS_TRY(read(Depth::kStart));
-  Evidence out = evidence_;
+  TRUSS_ASSIGN(Evidence out, read(Depth::kStart));
   if (out.replica) TRUSS_TRY(reject_other_input(*fs_, out.dir, Code::kFailedPrecondition));
   if (!out.member_would(Outcome::kStarts)) out.member.reset();
   return out;

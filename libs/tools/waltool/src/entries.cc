@@ -6,7 +6,6 @@
 #include "truss/wal/frame.h"
 #include "truss/wal/sense.h"
 #include "truss/waltool/log_coverage.h"
-#include "truss/waltool/scan.h"
 
 namespace truss::waltool {
 namespace {

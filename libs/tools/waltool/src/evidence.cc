@@ -1,5 +1,3 @@
-#include "truss/waltool/evidence.h"
-
 #include <algorithm>
 
 #include "truss/recovery/commit_proof.h"
@@ -10,6 +8,7 @@
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
 #include "truss/wal/sync_record.h"
+#include "truss/waltool/directory.h"
 
 // Implements gather(). It reads the `.snap` files and the database, scans the WAL, and adds what
 // the sync record proves, which is a file that says how far the WAL was synced. A database is
@@ -106,39 +105,6 @@ std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<Seg
   return same ? std::nullopt : std::optional(out);
 }
 
-Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
-  out.has_snap_dir = !dir.snap.empty();
-  out.has_data_dir = !dir.data.empty();
-  out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
-  if (const auto proof = dir.member.empty() ? std::nullopt : recovery::load_lost_commit(fs, dir))
-    out.lost_commit = recovery::lost_commit_advice(*proof, dir);
-  if (out.has_snap_dir) {
-    TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
-    TRUSS_ASSIGN(const auto files, fs.list(dir.snap));
-    for (const std::string& name : files) {
-      if (const auto index = snap::parse_snap_db_file_name(name))
-        out.received_dbs.push_back(*index);
-    }
-  }
-  if (dir.db.empty()) return {};
-  TRUSS_ASSIGN(const FileInfo file, fs.stat(dir.db));
-  auto db = read_db(fs, dir.db);
-  if (db) {
-    out.db = *std::move(db);
-    out.database = {DatabaseCondition::kReadable};
-  } else if (!is_fault_of_file(db.error())) {
-    return Unexpected(db.error());
-  } else if (file.size == 0) {
-    out.database = {DatabaseCondition::kEmpty, db.error().message};
-  } else if (const auto other = tool::other_file(fs, dir.db)) {
-    out.database = {DatabaseCondition::kOtherFile, "the file " + other->what, other->what};
-    if (other->packing != tool::OtherFile::Packing::kNone) out.unpack_db = other->next;
-  } else {
-    out.database = {DatabaseCondition::kCorrupt, db.error().message};
-  }
-  return {};
-}
-
 /// Returns the consistent index of a database whose newest keys are unreadable, or 0.
 raft::Index index_of_corrupt_db(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   if (!e.db_is(DatabaseCondition::kCorrupt)) return raft::Index();
@@ -220,36 +186,66 @@ Result<> check_no_lost_commit(const Evidence& evidence) {
   return fail(Code::kFailedPrecondition, evidence.lost_commit);
 }
 
-Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir) {
+Result<Evidence> Directory::gather_without_wal() const {
   Evidence out;
-  TRUSS_TRY(read_snap_folder(fs, dir, out));
+  out.has_snap_dir = !paths_.snap.empty();
+  out.has_data_dir = !paths_.data.empty();
+  out.lost_data = !paths_.member.empty() && exists(*fs_, paths_.lost_data());
+  if (const auto proof =
+          paths_.member.empty() ? std::nullopt : recovery::load_lost_commit(*fs_, paths_))
+    out.lost_commit = recovery::lost_commit_advice(*proof, paths_);
+  if (out.has_snap_dir) {
+    TRUSS_ASSIGN(out.snaps, read_snaps(*fs_, paths_.snap));
+    TRUSS_ASSIGN(const auto files, fs_->list(paths_.snap));
+    for (const std::string& name : files) {
+      if (const auto index = snap::parse_snap_db_file_name(name))
+        out.received_dbs.push_back(*index);
+    }
+  }
+  if (paths_.db.empty()) return out;
+  TRUSS_ASSIGN(const FileInfo file, fs_->stat(paths_.db));
+  auto db = read_db(*fs_, paths_.db);
+  if (db) {
+    out.db = *std::move(db);
+    out.database = {DatabaseCondition::kReadable};
+  } else if (!is_fault_of_file(db.error())) {
+    return Unexpected(db.error());
+  } else if (file.size == 0) {
+    out.database = {DatabaseCondition::kEmpty, db.error().message};
+  } else if (const auto other = tool::other_file(*fs_, paths_.db)) {
+    out.database = {DatabaseCondition::kOtherFile, "the file " + other->what, other->what};
+    if (other->packing != tool::OtherFile::Packing::kNone) out.unpack_db = other->next;
+  } else {
+    out.database = {DatabaseCondition::kCorrupt, db.error().message};
+  }
   return out;
 }
 
-Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
-                        const std::function<void(std::uint64_t)>& progress) {
+Result<Evidence> Directory::gather(const Progress& progress) const {
   constexpr int kReadings = 8;
   for (int i = 0; i < kReadings; ++i) {
     // The order matters for a running member: its WAL is ahead of its database, and its database is
     // ahead of its `.snap` files. Reading the WAL last preserves that relation.
-    TRUSS_ASSIGN(const Evidence beside, gather_without_wal(fs, dir));
-    TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
-    auto out = with_log(fs, dir, names, progress, beside);
+    TRUSS_ASSIGN(const Evidence beside, gather_without_wal());
+    TRUSS_ASSIGN(const auto names, segments_of(*fs_, paths_.wal));
+    auto out = with_log(*fs_, paths_, names, progress.wal_bytes, beside);
     // The sync record may describe a segment that a running member has just begun, and a running
     // replica may have purged the files from which its forecast began.
     const bool suspect =
         out && (out->ends_before_sync || (out->replica && !out->replica->refusal.empty()));
-    if (suspect && segments_of(fs, dir.wal).value_or(names) != names) continue;
-    const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
-                              : segments_of(fs, dir.wal).value_or(names) != names;
+    if (suspect && segments_of(*fs_, paths_.wal).value_or(names) != names) continue;
+    const bool moved_on =
+        out ? end_has_healed(*fs_, paths_, *out) || db_has_caught_up(*fs_, paths_, *out)
+            : segments_of(*fs_, paths_.wal).value_or(names) != names;
     if (moved_on) continue;
     if (out && !out->replica)
-      out->full_volumes = find_full_volumes(fs, dir, out->segments.back().path);
+      out->full_volumes = find_full_volumes(*fs_, paths_, out->segments.back().path);
     return out;
   }
   return fail(
       Code::kUnavailable,
-      dir.wal + ": the WAL changed during every attempt to read it: try again, or stop the member",
+      paths_.wal +
+          ": the WAL changed during every attempt to read it: try again, or stop the member",
       tool::suggest(tool::typed_with({})));
 }
 

@@ -1,5 +1,7 @@
 #include "truss/waltool/fields.h"
 
+#include <google/protobuf/text_format.h>
+
 #include <algorithm>
 #include <memory>
 #include <vector>
@@ -71,13 +73,6 @@ struct Item {
   const FieldDescriptor* field;
   int at;
 
-  template <class T>
-  T get(T (Reflection::*one)(const Message&, const FieldDescriptor*) const,
-        T (Reflection::*nth)(const Message&, const FieldDescriptor*, int) const) const {
-    const Reflection& reflection = *message.GetReflection();
-    return field->is_repeated() ? (reflection.*nth)(message, field, at)
-                                : (reflection.*one)(message, field);
-  }
   /// A copy is made where protobuf keeps the text in another form, and lives in `scratch` then.
   const std::string& bytes(std::string& scratch) const {
     const Reflection& reflection = *message.GetReflection();
@@ -94,30 +89,12 @@ struct Item {
     return field->is_repeated() ? reflection.GetRepeatedMessage(message, field, at)
                                 : reflection.GetMessage(message, field);
   }
-  /// Numbers, flags and names of enumerators; empty for all else.
+  /// Prints a number, a flag or an enumerator. An enumerator of a later release is a number.
   std::string scalar() const {
-    switch (field->cpp_type()) {
-      case FieldDescriptor::CPPTYPE_BOOL:
-        return get(&Reflection::GetBool, &Reflection::GetRepeatedBool) ? "true" : "false";
-      case FieldDescriptor::CPPTYPE_INT32:
-        return std::to_string(get(&Reflection::GetInt32, &Reflection::GetRepeatedInt32));
-      case FieldDescriptor::CPPTYPE_INT64:
-        return std::to_string(get(&Reflection::GetInt64, &Reflection::GetRepeatedInt64));
-      case FieldDescriptor::CPPTYPE_UINT32:
-        return std::to_string(get(&Reflection::GetUInt32, &Reflection::GetRepeatedUInt32));
-      case FieldDescriptor::CPPTYPE_UINT64:
-        return std::to_string(get(&Reflection::GetUInt64, &Reflection::GetRepeatedUInt64));
-      case FieldDescriptor::CPPTYPE_ENUM:
-        return enumerator();
-      default:
-        return {};
-    }
-  }
-  /// What a later release added is a number.
-  std::string enumerator() const {
-    const int number = get(&Reflection::GetEnumValue, &Reflection::GetRepeatedEnumValue);
-    const auto* value = field->enum_type()->FindValueByNumber(number);
-    return value ? std::string(value->name()) : std::to_string(number);
+    static const google::protobuf::TextFormat::Printer kPrinter;
+    std::string out;
+    kPrinter.PrintFieldValueToString(message, field, field->is_repeated() ? at : -1, &out);
+    return out;
   }
 };
 

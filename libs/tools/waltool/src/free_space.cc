@@ -1,5 +1,3 @@
-#include "truss/waltool/free_space.h"
-
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -9,6 +7,7 @@
 #include "truss/common/host_paths.h"
 #include "truss/common/log_text.h"
 #include "truss/wal/wal.h"
+#include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
 namespace {

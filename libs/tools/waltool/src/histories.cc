@@ -1,5 +1,3 @@
-#include "truss/waltool/histories.h"
-
 #include <algorithm>
 #include <optional>
 #include <set>
@@ -9,6 +7,7 @@
 #include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
+#include "truss/waltool/survey.h"
 
 namespace truss::waltool {
 namespace {

@@ -1,11 +1,10 @@
-#include "truss/waltool/history_match.h"
-
 #include <algorithm>
 #include <optional>
 #include <set>
 
 #include "number.h"
 #include "truss/schema/membership.h"
+#include "truss/waltool/evidence.h"
 
 // Each `*_mismatch` function below compares one file with the WAL. It returns the reason why they
 // cannot belong together, or an empty string if it finds no contradiction. founded_through() is the

@@ -8,7 +8,6 @@
 #include "truss/common/check.h"
 #include "truss/recovery/wal_repair.h"
 #include "truss/waltool/member_start.h"
-#include "truss/waltool/start.h"
 
 // The member's recovery table has decided what a Truss member does, and `Evidence::member` holds
 // that decision. The rows in this file turn it into a verdict. They add what only a stopped

@@ -1,5 +1,3 @@
-#include "truss/waltool/key_history.h"
-
 #include <algorithm>
 #include <set>
 
@@ -8,9 +6,11 @@
 #include "request.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/frame.h"
+#include "truss/waltool/directory.h"
+#include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/log_coverage.h"
-#include "truss/waltool/scan.h"
+#include "truss/waltool/revisions.h"
 
 // key_history() collects the WAL entries that may write a key ("events"), including all lease
 // revocations. It then gives the events their revisions, and drops the irrelevant revocations.
@@ -97,7 +97,7 @@ std::vector<KeyEvent> without_other_leases(const history::History& past, ByteVie
 
 Result<history::History> stored_history(FileSystem& fs, const DataDir& dir) {
   if (dir.db.empty()) return fail(Code::kNotFound, "there is no database");
-  TRUSS_ASSIGN(const Evidence evidence, gather(fs, dir));
+  TRUSS_ASSIGN(const Evidence evidence, Directory(fs, dir).read());
   if (evidence.db && evidence.db->meta.consistent_index > evidence.entries.last().value())
     return fail(Code::kOutOfRange, "the database is ahead of the WAL");
   return history::read_history(fs, dir, evidence);

@@ -4,7 +4,6 @@
 #include <set>
 
 #include "truss/cluster/member_json.h"
-#include "truss/waltool/history_match.h"
 
 namespace truss::waltool {
 namespace {
@@ -89,7 +88,7 @@ class MemberSearch {
     for (const auto& [id, published] : e_.published) {
       if (has_gap_before(published.index)) ids_.try_emplace(id.value());
     }
-    if (e_.state.vote != raft::kNoNode && has_gap_before(end()))
+    if (e_.state.vote != raft::kNoNode && has_gap_before(e_.last_known()))
       ids_.try_emplace(e_.state.vote.value());
     // A salvaged database may have lost its index, and then the WAL cannot overrule its list.
     if (db_ == nullptr || (!ids_.empty() && applied_ > raft::Index() && !has_gap_before(applied_)))
@@ -113,7 +112,7 @@ class MemberSearch {
     // If the files do not belong together, either of them may be the member's own.
     if (stored > 1 || e_.segments.empty()) return false;
     const bool has_end = e_.faults.empty() || e_.faults.back().resumed;
-    if (has_end && !has_gap_before(end())) return true;
+    if (has_end && !has_gap_before(e_.last_known())) return true;
     // Otherwise the WAL must continue from the list, and no fault may hide a membership change.
     return e_.entries.first() <= listed_at_ + 1 && superseded_through(e_) <= listed_at_ &&
            !e_.ends_before_sync && std::ranges::none_of(e_.faults, may_hide_change);
@@ -144,7 +143,7 @@ class MemberSearch {
   bool is_unstarted(const cluster::Member& member) const {
     if (!member.name.empty() || !member.client_urls.empty() || member.peer_urls.empty())
       return false;
-    if (db_ == nullptr || e_.entries.good_through(applied_) < end()) return false;
+    if (db_ == nullptr || e_.entries.good_through(applied_) < e_.last_known()) return false;
     // An applied addition that the database does not list was rejected.
     return db_->find_member(member.id.value()) != nullptr ||
            std::ranges::any_of(e_.conf_changes, [&](const ConfChangeAt& at) {
@@ -152,9 +151,6 @@ class MemberSearch {
            });
   }
 
-  raft::Index end() const {
-    return std::max({e_.entries.last(), e_.state.commit, e_.synced_through});
-  }
   /// Whether an entry after `listed_at_`, up to and including `index`, is missing or corrupt.
   bool has_gap_before(raft::Index index) const {
     return e_.entries.good_through(listed_at_) < index;

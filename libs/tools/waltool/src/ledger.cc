@@ -6,7 +6,6 @@
 #include "number.h"
 #include "truss/wal/unfinished_write.h"
 #include "truss/waltool/known_members.h"
-#include "truss/waltool/start.h"
 
 // A `.snap` file is `bare` if it has no v2 data. A fault is `resumed` if intact records follow it.
 // The sync record says how far the WAL was synced.

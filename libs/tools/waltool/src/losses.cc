@@ -11,7 +11,6 @@
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/operation.h"
-#include "truss/waltool/start.h"
 
 namespace truss::waltool {
 namespace {

@@ -8,9 +8,7 @@
 #include "truss/common/json_writer.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
-#include "truss/waltool/history_match.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/start.h"
 
 // "Drift" is a difference between the database's member list and the membership according to the
 // snapshot and the WAL. etcd up to 3.5 does not notice it, but 3.6 and later rely on that list.

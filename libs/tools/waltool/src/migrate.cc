@@ -12,7 +12,6 @@
 #include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/start.h"
 
 namespace truss::waltool {
 namespace {

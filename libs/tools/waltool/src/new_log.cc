@@ -26,54 +26,18 @@ Result<LogLock> LogLock::take(FileSystem& fs, const DataDir& dir) {
   return out;
 }
 
-namespace {
-
-constexpr std::uint64_t kLeastSegmentBytes = 256 << 10;
-
-wal::Options with_segments(std::uint64_t bytes) {
-  wal::Options out;
-  out.segment_bytes = bytes;
-  return out;
-}
-
-/// Visits the entries of `range` in order, and skips those that later records have replaced.
-Result<> each_good_entry(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                         IndexRange range, const std::function<void(const LogEntry&)>& visit) {
-  std::vector<wal::SegmentName> names;
-  for (const SegmentFacts& segment : evidence.segments) names.push_back(segment.name);
-  Index next = range.first;
-  const auto take = [&](const LogEntry& entry) {
-    const auto* run = evidence.entries.find(entry.index);
-    if (entry.index == next && next <= range.last && run != nullptr &&
-        run->kind == EntryKind::kGood && run->term == entry.term) {
-      visit(entry);
-      ++next;
-    }
-    return next <= range.last;
-  };
-  // The names say in which segment the range begins. If they are wrong, all segments are read.
-  auto first = names.begin();
-  while (evidence.faults.empty() && names.end() - first > 1 && first[1].first_index <= next)
-    ++first;
-  if (first != names.begin()) TRUSS_TRY(each_entry_of(fs, dir, {first, names.end()}, take));
-  if (next <= range.last) TRUSS_TRY(each_entry_of(fs, dir, names, take));
-  if (next > range.last) return {};
-  return fail(Code::kCorruption, "the WAL changed while it was being read: entry " +
-                                     std::to_string(next.value()) + " is now missing");
-}
-
-}  // namespace
-
 Result<NewLog> NewLog::create(FileSystem& fs, tool::Names& names, Process& process,
                               const DataDir& dir, const wal::Identity& identity,
                               raft::SnapshotMark base, const raft::ConfState* conf_state,
                               std::uint64_t segment_bytes) {
+  constexpr std::uint64_t kLeastSegmentBytes = 256 << 10;
   TRUSS_TRY(names.check_exchangeable(dir.wal));
   const std::string path = path_of(dir);
   const auto make = [&](std::uint64_t bytes) -> Result<std::unique_ptr<wal::Wal>> {
     TRUSS_TRY(remove_own_directory(fs, path));  // of a run that was broken off
-    return wal::Wal::create(fs, process, path, wal::encode_identity(identity),
-                            with_segments(bytes));
+    wal::Options options;
+    options.segment_bytes = bytes;
+    return wal::Wal::create(fs, process, path, wal::encode_identity(identity), options);
   };
   auto made = make(segment_bytes);
   // What is set aside for later entries needn't be there on a full disk.
@@ -87,22 +51,18 @@ Result<> NewLog::copy(const Evidence& evidence, Index last, bool drop_conf_chang
   constexpr std::uint64_t kBatchBytes = 1 << 20;
   std::vector<raft::Entry> batch;
   std::uint64_t bytes = 0;
-  const auto take = [&](const LogEntry& entry) {
-    raft::Entry& copy = batch.emplace_back();
-    copy.term = entry.term;
-    copy.index = entry.index;
-    if (!drop_conf_changes || entry.type == raft::EntryType::kNormal) {
-      copy.type = entry.type;
-      copy.data = SharedBytes::copy(entry.data);
-    }
+  const auto take = [&](const raft::Entry& entry) {
+    const bool drops = drop_conf_changes && entry.type != raft::EntryType::kNormal;
+    batch.push_back(drops ? raft::Entry{.term = entry.term, .index = entry.index} : entry);
     bytes += entry.data.size();
     if (bytes >= kBatchBytes) {
       wal_->save({}, batch);
       batch.clear();
       bytes = 0;
     }
+    return Result<>();
   };
-  TRUSS_TRY(each_good_entry(fs_, dir_, evidence, {base_.index + 1, last}, take));
+  TRUSS_TRY(entry_source(fs_, dir_, evidence, {base_.index + 1, last})(take));
   if (!batch.empty()) wal_->save({}, batch);
   return {};
 }
@@ -122,6 +82,10 @@ std::string free_name(FileSystem& fs, const std::string& path) {
     std::string out = path + "." + std::to_string(n);
     if (!exists(fs, out)) return out;
   }
+}
+
+std::string unused_path(FileSystem& fs, const std::string& path) {
+  return exists(fs, path) ? free_name(fs, path) : path;
 }
 
 Result<> exchange_logs(FileSystem& fs, tool::Names& names, const std::string& wal,
@@ -152,12 +116,27 @@ Result<> NewLog::put_in_place(const std::string& kept) {
 apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                 IndexRange range) {
   return [&fs, &dir, &evidence, range](const apply::EntryVisit& visit) -> Result<> {
+    std::vector<wal::SegmentName> names;
+    for (const SegmentFacts& segment : evidence.segments) names.push_back(segment.name);
     Result<> status;
-    TRUSS_TRY(each_good_entry(fs, dir, evidence, range, [&](const LogEntry& entry) {
-      if (status)
-        status = visit({entry.term, entry.index, entry.type, SharedBytes::copy(entry.data)});
-    }));
-    return status;
+    Index next = range.first;
+    // Skips the entries that later records have replaced.
+    const auto take = [&](const LogEntry& entry) {
+      if (entry.index == next && next <= range.last && evidence.has_entry({next, entry.term})) {
+        if (status) status = visit({entry.term, next, entry.type, SharedBytes::copy(entry.data)});
+        ++next;
+      }
+      return next <= range.last;
+    };
+    // The names say in which segment the range begins. If they are wrong, all segments are read.
+    auto first = names.begin();
+    while (evidence.faults.empty() && names.end() - first > 1 && first[1].first_index <= next)
+      ++first;
+    if (first != names.begin()) TRUSS_TRY(each_entry_of(fs, dir, {first, names.end()}, take));
+    if (next <= range.last) TRUSS_TRY(each_entry_of(fs, dir, names, take));
+    if (next > range.last) return status;
+    return fail(Code::kCorruption, "the WAL changed while it was being read: entry " +
+                                       std::to_string(next.value()) + " is now missing");
   };
 }
 

@@ -1,5 +1,3 @@
-#include "truss/waltool/newer_entries.h"
-
 #include "request.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/wal/scan.h"
@@ -11,14 +9,6 @@
 namespace truss::waltool {
 namespace {
 
-bool may_change_keys(const LogEntry& entry) {
-  if (entry.type != raft::EntryType::kNormal) return false;
-  const LoggedRequest op = decode_request(entry.data);
-  return std::holds_alternative<mvcc::PutRequest>(op) ||
-         std::holds_alternative<mvcc::DeleteRangeRequest>(op) ||
-         std::holds_alternative<mvcc::TxnRequest>(op);
-}
-
 /// Returns a warning if the WAL has a write after `applied`, or else an empty string. Other entries
 /// are ignored, because etcd 3.4 does not store their index in the database.
 std::string warning_of_newer_writes(FileSystem& fs, const std::string& wal_dir,
@@ -28,7 +18,9 @@ std::string warning_of_newer_writes(FileSystem& fs, const std::string& wal_dir,
   while (names->size() > 1 && (*names)[1].first_index <= applied) names->erase(names->begin());
   raft::Index first;  // the index of the first write after `applied`, or 0
   (void)each_entry_of(fs, {.wal = wal_dir}, *names, [&](const LogEntry& entry) {
-    if (entry.index > applied && may_change_keys(entry)) first = entry.index;
+    if (entry.index > applied && entry.type == raft::EntryType::kNormal &&
+        may_write_keys(decode_request(entry.data)))
+      first = entry.index;
     return first == raft::Index();
   });
   if (first == raft::Index()) return {};

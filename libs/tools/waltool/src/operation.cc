@@ -8,36 +8,11 @@
 #include "truss/cluster/member.h"
 #include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
+#include "truss/proto/raft_internal.pb.h"
 #include "truss/raft/codec.h"
 
 namespace truss::waltool {
 namespace {
-
-struct NamedField {
-  std::uint32_t field;
-  const char* name;
-};
-constexpr NamedField kOtherFields[] = {{1000, "auth_enable"},
-                                       {1011, "auth_disable"},
-                                       {1012, "authenticate"},
-                                       {1013, "auth_status"},
-                                       {1100, "auth_user_add"},
-                                       {1101, "auth_user_delete"},
-                                       {1102, "auth_user_get"},
-                                       {1103, "auth_user_change_password"},
-                                       {1104, "auth_user_grant_role"},
-                                       {1105, "auth_user_revoke_role"},
-                                       {1106, "auth_user_list"},
-                                       {1107, "auth_role_list"},
-                                       {1200, "auth_role_add"},
-                                       {1201, "auth_role_delete"},
-                                       {1202, "auth_role_get"},
-                                       {1203, "auth_role_grant_permission"},
-                                       {1204, "auth_role_revoke_permission"},
-                                       {1300, "cluster_version_set"},
-                                       {1301, "cluster_member_attr_set"},
-                                       {1302, "downgrade_info_set"},
-                                       {9900, "downgrade_version_test"}};
 
 std::string lease_text(std::int64_t id) { return cluster::id_text(static_cast<std::uint64_t>(id)); }
 
@@ -195,9 +170,10 @@ struct Describer {
     set(touch.kind, touch_text(touch));
   }
   void named(OperationKind kind, std::uint32_t field, ByteView subject) const {
-    const auto* known = std::ranges::find(kOtherFields, field, &NamedField::field);
-    if (known == std::end(kOtherFields)) return;
-    out.name = known->name;
+    const auto* known =
+        etcdserverpb::InternalRaftRequest::descriptor()->FindFieldByNumber(static_cast<int>(field));
+    if (known == nullptr) return;
+    out.name = known->name();
     set(kind, out.name + (subject.empty() ? "" : " " + truss::quoted(subject)));
   }
   void of_cluster(apply::Op op, ByteView subject) const {

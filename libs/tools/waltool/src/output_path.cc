@@ -1,5 +1,7 @@
 #include "truss/waltool/output_path.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <filesystem>
 
@@ -66,10 +68,7 @@ Result<> check_output_path(FileSystem& fs, const std::string& output,
 
 Error without_temporary(Error error, const std::string& temporary, const std::string& input,
                         const std::string& output) {
-  const std::string& name = error.sys_errno != 0 ? output : input;
-  for (std::size_t at = error.message.find(temporary); at != std::string::npos;
-       at = error.message.find(temporary, at + name.size()))
-    error.message.replace(at, temporary.size(), name);
+  absl::StrReplaceAll({{temporary, error.sys_errno != 0 ? output : input}}, &error.message);
   return error;
 }
 

@@ -4,10 +4,10 @@
 
 #include "history/matching.h"
 #include "number.h"
+#include "replay_start.h"
 #include "truss/schema/key_value.h"
-#include "truss/waltool/history_match.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/value_check.h"
-#include "wal_replay.h"
 
 // refill() restores the missing records of a salvaged database from the member's WAL. It first
 // checks that the two belong together; `foreign` means that they do not seem to. restore_keys()
@@ -115,13 +115,11 @@ Result<std::vector<schema::RevisionRange>> incomplete_revisions(FileSystem& fs,
 
 /// Reports the entries after `reached` that the member has, or once had, and that the result lacks.
 void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
-  const Index known =
-      std::max({evidence.entries.last(), evidence.state.commit, evidence.synced_through});
   const auto ends_log = [&](const Fault& fault) {
     return !fault.resumed && !fault.no_entries && !fault.corrected &&
            fault.segment + 1 == evidence.segments.size();
   };
-  if (known > reached || evidence.ends_before_sync || evidence.lost_data) {
+  if (evidence.last_known() > reached || evidence.ends_before_sync || evidence.lost_data) {
     out.unknown_keys = "the result may lack acknowledged writes after entry " + number(reached);
     out.damage.push_back("the entries after " + number(reached) + " are lost or were not replayed");
   } else if (has_corrupt_end(evidence, reached)) {
@@ -139,7 +137,7 @@ void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
 Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                             RefillTarget target, bool foreign, SalvageLosses& losses) {
   ValueCheck values{.unchecked = 1};  // Without a comparison, the values count as unchecked.
-  // The result of a salvage without losses has the records that examine_db() has just compared.
+  // The result of a salvage without losses has the records that Directory has just compared.
   const auto& unchecked = evidence.examination.unchecked_values;
   if (!foreign && !losses.any && !evidence.db_lost() && unchecked) {
     values.unchecked = *unchecked;
@@ -186,13 +184,16 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
 
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                       RefillTarget target, SalvageLosses& losses) {
-  TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
+  Directory directory(fs, dir);
+  TRUSS_TRY(directory.read());
+  const bool examined = directory.read(Depth::kDatabase).has_value();
+  Evidence evidence = directory.evidence();
   // etcd's database has no checksums, so corruption can make it look like a database of another
   // history. Despite a mismatch, the WAL in the same data directory is therefore still tried. A WAL
   // from --wal-dir is rejected.
   const std::string own_wal = dir.default_wal();
   const bool separate = dir.wal != own_wal;
-  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.examination.mismatch.clear();
+  if (!examined || evidence.db_lost()) evidence.examination.mismatch.clear();
   evidence.db = read_db(fs, db).value_or(schema::Summary());
   const std::vector<Mismatch> mismatches = mismatches_of(evidence);
   const bool foreign = !mismatches.empty() && mismatches.front().snap.empty();

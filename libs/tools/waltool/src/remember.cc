@@ -21,6 +21,7 @@
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
 #include "truss/tool/unlocked_files.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/output_path.h"
 #include "truss/waltool/repair.h"
 #include "undo_file.h"
@@ -81,7 +82,7 @@ struct LogFacts {
   std::uint32_t end_crc = 0;
 };
 Result<LogFacts> facts_of(FileSystem& fs, const std::string& dir) {
-  TRUSS_ASSIGN(const Evidence evidence, gather(fs, {dir, "", ""}));
+  TRUSS_ASSIGN(const Evidence evidence, Directory(fs, {dir, "", ""}).read());
   if (!evidence.identity)
     return fail(Code::kCorruption, dir +
                                        ": cannot determine the member and cluster IDs, because no "

@@ -18,15 +18,9 @@ namespace {
 
 using raft::Index;
 
-std::string broken_name(FileSystem& fs, const std::string& path) {
-  std::string out = path + ".broken";
-  for (int n = 1; exists(fs, out); ++n) out = path + ".broken." + std::to_string(n);
-  return out;
-}
-
 /// Copies a file that the repair will change, and returns the path of the copy.
 Result<std::string> keep_copy(FileSystem& fs, tool::Names& names, const std::string& path) {
-  std::string kept = broken_name(fs, path);
+  std::string kept = unused_path(fs, path + ".broken");
   TRUSS_TRY(copy_and_sync(fs, path, kept, ZeroChunks::kLeaveHoles));
   TRUSS_TRY(names.keep_owner(path, kept));
   TRUSS_TRY(fs.sync_dir(parent_path(path)));
@@ -47,7 +41,7 @@ Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& nam
   }
   TRUSS_TRY(fs.sync_dir(kept.front()));
   if (!dir.db.empty())
-    TRUSS_TRY(copy_and_sync(fs, dir.db, kept.emplace_back(broken_name(fs, dir.db)),
+    TRUSS_TRY(copy_and_sync(fs, dir.db, kept.emplace_back(unused_path(fs, dir.db + ".broken")),
                             ZeroChunks::kLeaveHoles));
   for (const std::string& path : kept) {
     TRUSS_TRY(names.keep_owner(dir.wal, path));
@@ -147,7 +141,7 @@ Result<std::string> go_back(FileSystem& fs, tool::Names& names, const DataDir& d
   if (!root.older)
     return fail(Code::kFailedPrecondition,
                 dir.db + ": the database changed after it was checked: run the command again");
-  std::string kept = broken_name(fs, dir.db);
+  std::string kept = unused_path(fs, dir.db + ".broken");
   TRUSS_TRY(bolt::go_back_to(root, fs, dir.db, kept));
   TRUSS_TRY(names.keep_owner(dir.db, kept));
   return kept;
@@ -164,7 +158,7 @@ Result<> adopt(FileSystem& fs, const DataDir& dir, raft::Index index) {
 
 Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::string& path) {
   if (path == dir.db) release_reserve(fs, path);
-  std::string kept = broken_name(fs, path);
+  std::string kept = unused_path(fs, path + ".broken");
   TRUSS_TRY(fs.rename(path, kept));
   return kept;
 }

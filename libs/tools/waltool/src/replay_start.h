@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -10,9 +11,9 @@
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/refill.h"
 
-/// Chooses where refill() starts to replay the WAL into a salvaged database. If database records
-/// are missing, replay starts at the last link (history/matching.h) before the gap. The records
-/// that the database had after the gap then verify the result.
+/// Replays the WAL into a salvaged database for refill(), and chooses where to start. If database
+/// records are missing, replay starts at the last link (history/matching.h) before the gap. The
+/// records that the database had after the gap then verify the result.
 namespace truss::waltool {
 
 /// A summary of one range of consecutive, readable WAL entries.
@@ -66,5 +67,13 @@ raft::Index last_applied(const DbScan& db);
 /// WAL.
 bool knows_permissions(const ReadableRange& log, const DbScan& db,
                        const history::Link& replay_start, bool trusts_users);
+
+/// Replays each range of readable entries into the salvaged database `dir.db`, as refill()
+/// describes.
+/// \param foreign  the WAL seems to have another history
+/// \param corrupt  revisions with records that are known to be wrong
+Result<Refill> replay_readable_ranges(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      RefillTarget target, bool foreign,
+                                      const std::set<std::int64_t>& corrupt, SalvageLosses& losses);
 
 }  // namespace truss::waltool

@@ -13,4 +13,11 @@ inline LoggedRequest decode_request(ByteView data) {
   return request ? std::move(request->op) : LoggedRequest();
 }
 
+/// Whether the request is a put, a deletion or a transaction.
+inline bool may_write_keys(const LoggedRequest& request) {
+  return std::holds_alternative<mvcc::PutRequest>(request) ||
+         std::holds_alternative<mvcc::DeleteRangeRequest>(request) ||
+         std::holds_alternative<mvcc::TxnRequest>(request);
+}
+
 }  // namespace truss::waltool

@@ -9,6 +9,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/repair.h"
 
@@ -92,7 +93,7 @@ Result<raft::Index> match_revision(const DataDir& dir, const history::History& p
 
 Result<EntryEffects> entry_effects(FileSystem& fs, const DataDir& dir) {
   if (dir.db.empty()) return fail(Code::kNotFound, "the member's database was not found");
-  TRUSS_ASSIGN(const Evidence evidence, gather(fs, dir));
+  TRUSS_ASSIGN(const Evidence evidence, Directory(fs, dir).read());
   TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
   const history::Matching matching(past);
   EntryEffects out;
@@ -124,7 +125,7 @@ Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::i
   if (dir.db.empty())
     return fail(Code::kNotFound,
                 "--from-rev requires the member's database, but none was found: use --from-index");
-  TRUSS_ASSIGN(const Evidence evidence, gather(fs, dir));
+  TRUSS_ASSIGN(const Evidence evidence, Directory(fs, dir).read());
   TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
   Result<raft::Index> matched = match_revision(dir, past, revision);
   const bool reachable = revision > 0 && revision - std::ssize(past.newer) <= past.revision;

@@ -5,6 +5,7 @@
 #include "truss/tool/next.h"
 #include "truss/tool/piped_input.h"
 #include "truss/waltool/backup_repair.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/repair.h"
 
 // Collects the input for advise(), which tells the operator what to do with corrupt files. Evidence
@@ -16,10 +17,6 @@ namespace {
 /// Keeps a command from parsing the path as an option.
 std::string as_operand(const std::string& path) {
   return path.starts_with('-') ? "./" + path : path;
-}
-
-std::string unused_path(FileSystem& fs, const std::string& path) {
-  return exists(fs, path) ? free_name(fs, path) : path;
 }
 
 /// Returns the files of the member at `s.dir`. If `s.dir` is a file that is not named `db`, it
@@ -162,10 +159,12 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
   if (own.member.empty()) own.db = s.db;
   if (own.member.empty() && !salvaged.empty())
     s.restored = unused_path(fs, tool::beside(s.file, ".restored"));
-  Result<Evidence> e = s.has_wal ? gather(fs, own) : gather_without_wal(fs, own);
+  Directory directory(fs, own);
+  Result<Evidence> e = directory.read(s.has_wal ? Depth::kFiles : Depth::kSnapDir);
   if (!e) return s;
   if (e->replica) s.finding = Finding::kUnjudged;
-  if (finding == Finding::kUnsalvageable && s.has_wal && examine_db(fs, own, *e)) {
+  if (finding == Finding::kUnsalvageable && s.has_wal && directory.read(Depth::kDatabase)) {
+    e = directory.evidence();
     const Judgement judgement = judge(*e);
     // If the directory is repairable, the WAL can replace the database.
     if (judgement.repair.kind != RepairKind::kRefused) s.finding = Finding::kUnjudged;

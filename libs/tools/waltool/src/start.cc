@@ -1,8 +1,6 @@
-#include "truss/waltool/start.h"
-
 #include "number.h"
-#include "truss/waltool/history_match.h"
 #include "truss/waltool/member_drift.h"
+#include "truss/waltool/member_start.h"
 
 // Predicts whether each etcd release starts on a data directory. "Drift" is a wrong member list in
 // the database.

@@ -1,9 +1,8 @@
-#include "truss/waltool/unread_input.h"
-
 #include <algorithm>
 
 #include "truss/bolt/meta_pages.h"
 #include "truss/common/json_writer.h"
+#include "truss/waltool/directory.h"
 
 namespace truss::waltool {
 

@@ -1,5 +1,3 @@
-#include "wal_replay.h"
-
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -16,7 +14,6 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
-#include "truss/waltool/history_match.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
 

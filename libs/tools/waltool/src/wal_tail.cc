@@ -8,7 +8,6 @@
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
 #include "truss/waltool/directory.h"
-#include "truss/waltool/history_match.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/repair.h"
@@ -18,20 +17,15 @@ namespace {
 
 using raft::Index;
 
-bool has_intact_entry(const Evidence& e, raft::SnapshotMark entry) {
-  const auto* run = e.entries.find(entry.index);
-  return run != nullptr && run->kind == EntryKind::kGood && run->term == entry.term;
-}
-
 /// Returns the last of the intact entries up to `intact` that is known to be committed.
 Index proven_commit(const Evidence& e, Index intact) {
   // After a fault, the commit index may come from the sync record. It then says nothing about the
   // entries of earlier terms, because the lost records may have replaced them.
   const bool trusted =
-      e.faults.empty() || has_intact_entry(e, {std::min(e.state.commit, intact), e.state.term});
+      e.faults.empty() || e.has_entry({std::min(e.state.commit, intact), e.state.term});
   Index commit = trusted ? e.state.commit : e.last_state.commit;
   for (const raft::SnapshotMark& mark : e.marks) {
-    if (has_intact_entry(e, mark)) commit = std::max(commit, mark.index);
+    if (e.has_entry(mark)) commit = std::max(commit, mark.index);
   }
   return std::min(commit, intact);
 }
@@ -97,7 +91,7 @@ bool may_hide_entries(const Evidence& e, Index intact) {
 
 /// Returns why the directory may have held acknowledged writes after the entry `intact`.
 std::string loss_after(const Evidence& e, Index intact) {
-  const Index known = std::max({e.entries.last(), e.state.commit, e.synced_through});
+  const Index known = e.last_known();
   if (known > intact || e.ends_before_sync || e.lost_data)
     return "the WAL entries after " + number(intact) + " are corrupt or missing";
   if (known < intact) return "the WAL ends before the database's last entry, " + number(intact);
@@ -134,12 +128,13 @@ TailPlan plan_tail(const Evidence& evidence) {
   return plan;
 }
 
-Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir) {
+Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir,
+                          Depth least) {
   WalTail tail;
   TRUSS_ASSIGN(tail.dir, locate(fs, path, wal_dir));
   Directory directory(fs, tail.dir);
-  TRUSS_TRY(directory.read(Depth::kFiles));
-  Evidence& e = tail.evidence = directory.evidence();
+  Evidence& e = tail.evidence;
+  TRUSS_ASSIGN(e, directory.read());
   const recovery::Start start = recovery::start_of(e, recovery::Bootstrap::kRecords);
   if (start.received_db) {
     tail.dir.db = join_path(tail.dir.snap, snap::snap_db_file_name(start.snapshot.index));
@@ -151,10 +146,9 @@ Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::st
   }
   if (!e.db) return fail(Code::kCorruption, tail.dir.db + ": the database is unreadable");
   tail.plan = plan_tail(e);
-  if (tail.plan.entries() == 0 || start.received_db) return tail;
+  if ((tail.plan.entries() == 0 && least < Depth::kDatabase) || start.received_db) return tail;
   // Only the revisions reveal a database from another history of a member with the same ID.
-  TRUSS_TRY(directory.read(Depth::kDatabase));
-  e = directory.evidence();
+  TRUSS_ASSIGN(e, directory.read(Depth::kDatabase));
   // The doubt remains, because the database of another restored backup looks the same.
   if (awaits_first_commit(fs, tail.dir, e)) e.examination.mismatch.clear();
   tail.plan = plan_tail(e);

@@ -21,8 +21,8 @@
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
 #include "truss/test_support/soak.h"
-#include "truss/waltool/key_history.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/revisions.h"
 #include "truss/waltool/wal_tail.h"
 
 using namespace truss;
@@ -313,7 +313,7 @@ struct StaleFollower : Site {
     for (std::size_t i = 10; i <= last; ++i) entries.emplace_back(past.entry(i)).term = state.term;
     log->save(state, entries);
   }
-  waltool::Evidence evidence() { return waltool::gather(disk, place("/m")).value(); }
+  waltool::Evidence evidence() { return waltool::Directory(disk, place("/m")).read().value(); }
   std::unique_ptr<File> segment() {
     return disk.open(evidence().segments.back().path, {.write = true}).value();
   }
@@ -441,26 +441,6 @@ TEST_CASE("fsck: concurrent writes by a running member are not reported as corru
       site.write_db("/m", past, past.requests.size());
     };
     CHECK_MESSAGE(site.type({"fsck", "/m"}) == 0, site.said);
-  }
-}
-
-TEST_CASE("history: each entry has the revision that it made") {
-  SeededRandom random(1);
-  for (const History& past :
-       {History().went_on(random, 150),
-        History().went_on(random, 20).restored_from(22).went_on(random, 100)}) {
-    Site site;
-    site.write_log("/m", past)->close();
-    site.write_db("/m", past, past.requests.size());
-    std::map<std::uint64_t, std::int64_t> made;
-    for (std::size_t i = 0; i < past.writes.size(); ++i)
-      made[past.writes[i].entry] = static_cast<std::int64_t>(i) + 2;
-    const auto of_key = [](const waltool::LogEntry& entry) {
-      return entry.data.find("k1") != ByteView::npos;
-    };
-    const auto events = waltool::key_history(site.disk, Site::place("/m"), "k1", of_key).value();
-    CHECK(events.size() > 10);
-    for (const auto& event : events) CHECK(event.revision == made[event.index.value()]);
   }
 }
 

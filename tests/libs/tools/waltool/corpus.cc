@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "truss/common/testing/sim_file_system.h"
+#include "truss/waltool/directory.h"
 
 namespace truss::walctl_test {
 
@@ -15,7 +16,7 @@ waltool::Evidence evidence_of(const Files& files, const Beside& beside) {
     const auto file = fs.open("/wal/" + name, {.write = true, .create = true}).value();
     REQUIRE(file->pwrite(bytes, 0).has_value());
   }
-  auto evidence = waltool::gather(fs, {"/wal", "", ""}).value();
+  auto evidence = waltool::Directory(fs, {"/wal", "", ""}).read().value();
   evidence.has_snap_dir = true;
   if (beside.db) {
     evidence.database = {waltool::DatabaseCondition::kReadable};

@@ -10,6 +10,7 @@
 #include "truss/schema/revision.h"
 #include "truss/test_support/artefacts.h"
 #include "truss/test_support/temp_dir.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/value_check.h"
 
@@ -65,9 +66,7 @@ struct PlainPuts {
 
   waltool::Evidence examined() {
     const auto dir = waltool::locate(files, temp / "m").value();
-    waltool::Evidence out = waltool::gather(files, dir).value();
-    REQUIRE(waltool::examine_db(files, dir, out));
-    return out;
+    return waltool::Directory(files, dir).read(waltool::Depth::kDatabase).value();
   }
 
   test_support::TempDir temp;

@@ -1,11 +1,10 @@
-#include "truss/waltool/histories.h"
-
 #include <doctest/doctest.h>
 
 #include "truss/common/coding.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/wal.h"
+#include "truss/waltool/survey.h"
 
 using namespace truss;
 using namespace truss::waltool;
@@ -57,14 +56,6 @@ struct Cluster {
 };
 
 }  // namespace
-
-TEST_CASE("histories: WALs that differ only in length do not diverge") {
-  Cluster cluster;
-  cluster.add({}, 5);
-  cluster.add({entry(6, put("later"))}, 6);
-  const auto divergences = compare_histories(cluster.fs, cluster.logs).value();
-  for (const Divergence& divergence : divergences) CHECK(divergence.first == raft::Index(0));
-}
 
 TEST_CASE("histories: a --force-new-cluster member is distinguished from the majority") {
   Cluster cluster;

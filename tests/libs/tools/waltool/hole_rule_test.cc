@@ -6,6 +6,7 @@
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/test_support/soak.h"
 #include "truss/wal/maintenance.h"
+#include "truss/waltool/directory.h"
 
 // The rule that tells a torn tail from damage (docs/decisions/0023), tried on logs as etcd's writer
 // makes them: what a power failure may leave of the last save must never be called damage; sectors
@@ -38,7 +39,7 @@ Found judge_hole(const ModelLog& log, const std::string& bytes) {
   const auto file = fs.open("/wal/" + log.names[0], {.write = true, .create = true}).value();
   REQUIRE(file->pwrite(bytes, 0).has_value());
   const auto hole = wal::find_hole(fs, "/wal").value();
-  const auto evidence = waltool::gather(fs, {"/wal", "", ""}).value();
+  const auto evidence = waltool::Directory(fs, {"/wal", "", ""}).read().value();
   return {hole && hole->synced, evidence.synced_through > raft::Index(0)};
 }
 

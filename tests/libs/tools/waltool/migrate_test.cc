@@ -6,6 +6,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
+#include "truss/waltool/directory.h"
 
 using namespace truss;
 using namespace truss::testing;
@@ -31,7 +32,7 @@ struct MigratedMember {
     REQUIRE(tx.commit().has_value());
   }
   Result<waltool::Migration> plan(unsigned minor) {
-    return waltool::plan_migration(disk, dir, waltool::gather(disk, dir).value(), minor);
+    return waltool::plan_migration(disk, dir, waltool::Directory(disk, dir).read().value(), minor);
   }
   std::string after(unsigned minor) {
     REQUIRE(waltool::migrate(disk, process, dir, plan(minor).value()).has_value());

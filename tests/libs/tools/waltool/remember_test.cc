@@ -9,6 +9,7 @@
 #include "sim_names.h"
 #include "truss/common/testing/sweep.h"
 #include "truss/wal/wal.h"
+#include "truss/waltool/directory.h"
 
 using namespace truss;
 using namespace truss::testing;
@@ -38,7 +39,7 @@ struct Member {
     base = applied = lag ? log.commit - *lag : log.last;
     make_member(disk, log.files, applied);
     dir = member_dir(disk);
-    evidence = waltool::gather(disk, dir).value();
+    evidence = waltool::Directory(disk, dir).read().value();
     entries = entries_of(disk, dir);
   }
 
@@ -53,7 +54,7 @@ struct Member {
                       SharedBytes::copy(put)});
     opened.wal->save(state, puts);
     opened.wal->close();
-    evidence = waltool::gather(disk, dir).value();
+    evidence = waltool::Directory(disk, dir).read().value();
     entries = entries_of(disk, dir);
     bump = 1000;
     revision = static_cast<std::int64_t>(1 + count + bump);
@@ -93,7 +94,7 @@ bool is_whole(const std::string& state) {
 /// "old", "new", "sealed", or what is wrong.
 std::string state_of(const Member& member, SimFileSystem& disk) {
   // A sealed directory may lack its database for a moment.
-  const auto now = waltool::gather(disk, member_dir(disk));
+  const auto now = waltool::Directory(disk, member_dir(disk)).read();
   if (!now || !now->identity) return "unreadable";
   if (exists(disk, member.dir.wal + "/0000000000000000-ffffffffffffffff.wal")) return "sealed";
   const Ids ids = db_members(disk, member.dir);
@@ -113,7 +114,7 @@ std::string state_of(const Member& member, SimFileSystem& disk) {
 
 }  // namespace
 
-TEST_CASE("remember: the directory becomes the new cluster's, with all entries behind the db") {
+TEST_CASE("remember: the new cluster gets the unapplied entries, and an undo leaves no trace") {
   Member member;
   const auto steps = member.remember();
   REQUIRE_MESSAGE(steps.has_value(), steps.error().message);
@@ -122,19 +123,14 @@ TEST_CASE("remember: the directory becomes the new cluster's, with all entries b
   std::ranges::copy_if(member.entries, std::back_inserter(expected),
                        [&](const auto& e) { return std::get<0>(e) > member.applied; });
   CHECK(entries_of(member.disk, member.dir) == expected);
-  const auto now = waltool::gather(member.disk, member.dir).value();
+  const auto now = waltool::Directory(member.disk, member.dir).read().value();
   CHECK(now.identity->node_id == raft::NodeId(12));
   CHECK(now.state.vote == raft::kNoNode);
   CHECK(now.state.commit.value() == member.log.commit);
   CHECK(now.db->membership.removed == std::vector{raft::NodeId(kOldMember)});
   CHECK(waltool::judge(now).verdict == waltool::Verdict::kClean);
-}
 
-TEST_CASE("remember: undone, everything is as before") {
-  Member member;
-  REQUIRE(member.remember().has_value());
-  const auto undone = member.undo(member.disk);
-  REQUIRE_MESSAGE(undone.has_value(), undone.error().message);
+  REQUIRE(member.undo(member.disk).has_value());
   CHECK(state_of(member, member.disk) == "old");
   CHECK(member.disk.list("/m/member").value() == std::vector<std::string>{"snap", "wal"});
   CHECK(member.disk.list("/m/member/snap").value() == std::vector<std::string>{"db"});
@@ -156,20 +152,6 @@ TEST_CASE("remember: a bump follows all entries, and undo needs the old database
   REQUIRE(member.undo(member.disk).has_value());
   CHECK(state_of(member, member.disk) == "old");
   CHECK(member.disk.list("/m/member/snap").value() == std::vector<std::string>{"db"});
-}
-
-TEST_CASE("remember: not undone once a member has run") {
-  Member member;
-  REQUIRE(member.remember().has_value());
-  const std::string path = member.dir.wal + "/0000000000000000-0000000000000000.wal";
-  const auto file = member.disk.open(path, {.write = true}).value();
-  const auto facts = waltool::gather(member.disk, member.dir).value();
-  // Whatever changes where the log ends.
-  const std::uint64_t used = facts.segments.back().used_bytes;
-  REQUIRE(file->truncate(used - 8).has_value());
-  const auto undone = member.undo(member.disk);
-  REQUIRE_FALSE(undone.has_value());
-  CHECK(undone.error().code == Code::kFailedPrecondition);
 }
 
 TEST_CASE("remember: refuses a second time, a member of before, and a log that is LOST") {

@@ -10,6 +10,7 @@
 #include "truss/common/testing/sweep.h"
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/soak.h"
+#include "truss/waltool/directory.h"
 
 using namespace truss;
 using namespace truss::testing;
@@ -75,7 +76,7 @@ std::uint64_t sweep_repair(const Case& one, waltool::Verdict expected, std::uint
   SimFileSystem disk;
   make_member(disk, one.files, one.applied);
   const auto dir = member_dir(disk);
-  const auto evidence = waltool::gather(disk, dir).value();
+  const auto evidence = waltool::Directory(disk, dir).read().value();
   const auto judgement = waltool::judge(evidence);
   REQUIRE(judgement.verdict == expected);
   const std::uint64_t base = judgement.repair.base.index.value();
@@ -84,7 +85,7 @@ std::uint64_t sweep_repair(const Case& one, waltool::Verdict expected, std::uint
   CrashSweep sweep({.seed = seed, .copies_per_point = 4},
                    [&](SimFileSystem& crashed) -> std::string {
                      const auto now_dir = member_dir(crashed);
-                     const auto now = waltool::gather(crashed, now_dir);
+                     const auto now = waltool::Directory(crashed, now_dir).read();
                      if (!now) return now.error().message;
                      const auto verdict = waltool::judge(*now);
                      if (verdict.verdict != expected && verdict.verdict != waltool::Verdict::kClean)
@@ -104,7 +105,7 @@ std::uint64_t sweep_repair(const Case& one, waltool::Verdict expected, std::uint
   sweep.crash_now(disk);
   CHECK_MESSAGE(sweep.failures() == 0, sweep.report());
   CHECK(mended > 0);
-  const auto after = waltool::gather(disk, dir).value();
+  const auto after = waltool::Directory(disk, dir).read().value();
   CHECK(waltool::judge(after).verdict == waltool::Verdict::kClean);
   // A log written anew says itself what is committed, by the db too.
   if (expected == waltool::Verdict::kCovered) {
@@ -112,6 +113,19 @@ std::uint64_t sweep_repair(const Case& one, waltool::Verdict expected, std::uint
     CHECK(after.state.commit >= judgement.committed);
   }
   return sweep.crashes();
+}
+
+waltool::Evidence evidence_on(SimFileSystem& disk) {
+  return waltool::Directory(disk, member_dir(disk)).read().value();
+}
+
+void repair_to_clean(SimFileSystem& disk) {
+  const auto evidence = evidence_on(disk);
+  SimNames names(disk);
+  SystemProcess process;
+  REQUIRE(
+      waltool::repair(disk, names, process, member_dir(disk), evidence, waltool::judge(evidence)));
+  CHECK(waltool::judge(evidence_on(disk)).verdict == waltool::Verdict::kClean);
 }
 
 }  // namespace
@@ -137,14 +151,10 @@ TEST_CASE(
   const Case one = torn();
   SimFileSystem disk;
   make_member(disk, one.files, one.applied);
-  const auto dir = member_dir(disk);
-  const auto evidence = waltool::gather(disk, dir).value();
+  const auto evidence = evidence_on(disk);
   const std::uint64_t size = disk.stat(evidence.segments.back().path).value().size;
-  SimNames names(disk);
-  SystemProcess process;
-  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  repair_to_clean(disk);
   CHECK(disk.stat(evidence.segments.back().path).value().size == size);
-  CHECK(waltool::judge(waltool::gather(disk, dir).value()).verdict == waltool::Verdict::kClean);
 }
 
 TEST_CASE("repair: a database that is set aside keeps its contents, but not its disk reserve") {
@@ -158,10 +168,7 @@ TEST_CASE("repair: a database that is set aside keeps its contents, but not its 
   disk.inject([&](const SimOp& op) { return volume.account(disk, op); });
   REQUIRE(volume.open_blocks(dir.db).value()->allocate(0, 20 << 20));
 
-  const auto evidence = waltool::gather(disk, dir).value();
-  SimNames names(disk);
-  SystemProcess process;
-  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  repair_to_clean(disk);
   const std::string aside = dir.db + ".broken";
   CHECK(disk.stat(aside).value().size == garbage.size());
   CHECK(volume.open_blocks(aside).value()->allocated_bytes().value() == garbage.size());
@@ -172,26 +179,18 @@ TEST_CASE("repair: a corrupt .snap file at the applied entry is kept, and so is 
   SimFileSystem disk;
   make_member(disk, one.files, one.applied);
   const auto dir = member_dir(disk);
-  const raft::SnapshotMark base = waltool::judge(waltool::gather(disk, dir).value()).repair.base;
+  const raft::SnapshotMark base = waltool::judge(evidence_on(disk)).repair.base;
   const std::string path = join_path(dir.snap, snap::snap_file_name(base));
   REQUIRE(disk.open(path, {.write = true, .create = true}).value()->pwrite("garbage", 0));
-  const auto evidence = waltool::gather(disk, dir).value();
-  SimNames names(disk);
-  SystemProcess process;
-  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  repair_to_clean(disk);
   CHECK(read_file(disk, path + ".broken") == "garbage");
-  CHECK(waltool::judge(waltool::gather(disk, dir).value()).verdict == waltool::Verdict::kClean);
 }
 
 TEST_CASE("repair: a rebuilt log does not get large segments if the old one had small ones") {
   const Case one = covered();
   SimFileSystem disk;
   make_member(disk, one.files, one.applied);
-  const auto dir = member_dir(disk);
-  const auto evidence = waltool::gather(disk, dir).value();
-  SimNames names(disk);
-  SystemProcess process;
-  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
-  const auto rebuilt = waltool::gather(disk, dir).value();
+  repair_to_clean(disk);
+  const auto rebuilt = evidence_on(disk);
   CHECK(disk.stat(rebuilt.segments.back().path).value().size <= 1 << 20);
 }

@@ -1,4 +1,5 @@
 #include "../../replica/sim_counter.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/situation.h"
@@ -38,7 +39,9 @@ struct StoppedReplica : replica::SimCounters {
     if (kind == 3 && all.size() > 1) REQUIRE(node.disk.remove(path));
   }
 
-  Evidence evidence() { return gather(node.disk, locate(node.disk, "/node").value()).value(); }
+  Evidence evidence() {
+    return Directory(node.disk, locate(node.disk, "/node").value()).read().value();
+  }
 
   replica::SimCounter& node = nodes.front();
 };

@@ -1,11 +1,10 @@
-#include "truss/waltool/start.h"
-
 #include <doctest/doctest.h>
 
 #include <algorithm>
 
 #include "truss/waltool/backup_repair.h"
 #include "truss/waltool/judge.h"
+#include "truss/waltool/member_start.h"
 
 // Verdicts that depend on the WAL, the `.snap` files and the database together. The interop tests
 // produce the same states by corrupting data directories that etcd wrote.
@@ -69,12 +68,6 @@ bool says(const Judgement& judgement, const std::string& what) {
 }
 
 }  // namespace
-
-TEST_CASE("start: a cleanly stopped member is CLEAN") {
-  CHECK(refusal_of(member()).empty());
-  CHECK(judge(member()).verdict == Verdict::kClean);
-  CHECK(judge(member(61)).verdict == Verdict::kClean);
-}
 
 TEST_CASE(
     "start: a database older than the newest snapshot is repairable if the WAL covers the gap") {

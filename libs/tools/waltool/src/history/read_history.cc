@@ -11,7 +11,6 @@
 #include "truss/schema/meta.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
-#include "truss/waltool/history_match.h"
 #include "truss/waltool/operation.h"
 
 // Implements read_history() in five steps, which read each file once:

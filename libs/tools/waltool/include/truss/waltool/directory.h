@@ -12,8 +12,9 @@ namespace truss::waltool {
 /// How much of a directory has been read. Each depth includes the previous ones.
 enum class Depth : std::uint8_t {
   kNothing,
-  kFiles,     ///< the WAL, the `.snap` files and the summary of the database; see gather()
-  kDatabase,  ///< every page and record, compared with the WAL; see examine_db()
+  kSnapDir,   ///< the `.snap` files and the summary of the database; judge() needs more
+  kFiles,     ///< the WAL
+  kDatabase,  ///< every page and record, compared with the WAL; see Examination
   kStart,     ///< the decision of the member's recovery table, which judge() needs to be exact
 };
 
@@ -28,9 +29,11 @@ class Directory {
 
   Directory(FileSystem& fs, DataDir paths) : fs_(&fs), paths_(std::move(paths)) {}
 
-  /// Extends evidence() to `depth`. *Errors:* those of gather() and examine_db().
-  Result<> read(Depth depth, const Progress& progress);
-  Result<> read(Depth depth) { return read(depth, {}); }
+  /// Extends evidence() to `depth`, and returns a copy of it.
+  /// *Errors:* kNotFound without segments; kUnavailable if a running member has disturbed every
+  /// attempt; I/O.
+  Result<Evidence> read(Depth depth, const Progress& progress);
+  Result<Evidence> read(Depth depth = Depth::kFiles) { return read(depth, {}); }
   const DataDir& paths() const { return paths_; }
   /// Invariant: read() has succeeded.
   const Evidence& evidence() const;
@@ -47,10 +50,30 @@ class Directory {
   Result<std::int64_t> served_revision(const std::string& scratch);
 
  private:
+  Result<Evidence> gather_without_wal() const;
+  Result<Evidence> gather(const Progress& progress) const;
+  Result<> examine_db(const Progress& progress);
+
   FileSystem* fs_;
   DataDir paths_;
   Depth depth_ = Depth::kNothing;
   Evidence evidence_{};
 };
+
+/// Checks that no file that a verdict depends on only seems to be missing.
+/// *Errors:* kNotFound for a dangling link; kPermissionDenied; I/O.
+Result<> check_reachable(FileSystem& fs, const DataDir& dir);
+
+/// Returns one warning for each `.wal` file that segments_of() ignores.
+std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir);
+
+/// Returns one line for each file that Directory had to leave out without recording that in
+/// `evidence`. Call it only if no member is writing the files.
+std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
+                                       const Evidence& evidence);
+
+/// Returns one line for each unreadable part that `evidence` records, for commands whose own output
+/// does not list them.
+std::vector<std::string> unreadable_parts(const DataDir& dir, const Evidence& evidence);
 
 }  // namespace truss::waltool

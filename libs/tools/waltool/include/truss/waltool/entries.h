@@ -9,10 +9,14 @@
 #include "truss/common/file_system.h"
 #include "truss/raft/types.h"
 #include "truss/wal/record.h"
+#include "truss/wal/scan.h"
 #include "truss/wal/segment.h"
 #include "truss/waltool/data_dir.h"
 
 namespace truss::waltool {
+
+/// `walctl` reads a corrupt WAL with the same code as a member that repairs itself.
+using namespace wal::inspect;
 
 class LogCoverage;
 

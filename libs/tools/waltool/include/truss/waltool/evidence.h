@@ -18,21 +18,21 @@
 #include "truss/schema/summary.h"
 #include "truss/tool/file_kind.h"
 #include "truss/wal/sync_record.h"
-#include "truss/waltool/data_dir.h"
-#include "truss/waltool/free_space.h"
+#include "truss/waltool/entries.h"
 #include "truss/waltool/replica_dir.h"
-#include "truss/waltool/scan.h"
 
 /// All that a member's files say, as values: what judge() judges.
 namespace truss::waltool {
 
 using cluster::member_ids;
 using cluster::MemberIds;
+using recovery::Bootstrap;
 using recovery::Case;
 using recovery::ConfChangeAt;
 using recovery::DatabaseCondition;
 using recovery::founded_through;
 using recovery::SnapFacts;
+using recovery::Start;
 using wal::EntryKind;
 using wal::EntryRuns;
 using wal::IndexRange;
@@ -49,7 +49,24 @@ bool is_fault_of_file(const Error& error);
 /// All `.snap` files of the folder, newest first. *Errors:* I/O of the listing.
 Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir);
 
-/// What examine_db() has found besides the condition of the database.
+/// A volume that lacks the space or the inodes that etcd needs at startup.
+struct FullVolume {
+  /// Says in one line what is free, and what etcd needs.
+  std::string text() const;
+
+  std::string dir;  ///< a directory of the member on that volume
+  std::uint64_t free_bytes = 0;
+  std::uint64_t needed_bytes = 0;
+  bool lacks_inodes = false;
+};
+
+/// Checks the volumes of the WAL and of the database. It skips read-only volumes, volumes that
+/// report no size, and simulated file systems. It does not see the quota of a user.
+/// \param last_segment  the path of the WAL segment that the member would continue
+std::vector<FullVolume> find_full_volumes(FileSystem& fs, const DataDir& dir,
+                                          const std::string& last_segment);
+
+/// What Depth::kDatabase has found besides the condition of the database.
 struct Examination {
   /// Why the comparison with the WAL may have missed a fault.
   enum class Doubt : std::uint8_t {
@@ -78,7 +95,7 @@ struct Evidence : recovery::StoredFiles {
   std::string packed_segment{};   ///< says which segment is compressed, and with what
   std::string unpack_db{};        ///< the command that unpacks a compressed or archived database
   Examination examination{};
-  /// What a Truss member would do. gather() leaves it empty, and so does a running member.
+  /// What a Truss member would do. It is empty below Depth::kStart, and for a running member.
   std::optional<recovery::StartForecast> member{};
   bool lost_data = false;     ///< the marker `member/lost-data` exists
   std::string lost_commit{};  ///< what the marker `member/lost-commit` says; empty without one
@@ -87,11 +104,20 @@ struct Evidence : recovery::StoredFiles {
 
   /// Whether this is a member's WAL whose database and `.snap` files were not seen.
   bool is_wal_only() const { return !has_snap_dir && !has_data_dir && !other_programs; }
+  /// Whether the WAL has an intact entry with this index and term.
+  bool has_entry(raft::SnapshotMark entry) const {
+    const auto* run = entries.find(entry.index);
+    return run != nullptr && run->kind == EntryKind::kGood && run->term == entry.term;
+  }
+  /// Returns the last entry that the WAL has, or is known to have had.
+  raft::Index last_known() const {
+    return std::max({entries.last(), state.commit, synced_through});
+  }
   bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }
   bool member_ends_at(Case row) const { return member && member->cases.back() == row; }
   /// Whether the directory may be the only copy of writes that its cluster has lost. The marker
   /// says so, unless the member would ignore it, as it does after a restore. No repair may change
-  /// such a directory, and gather() ignores a leader's database that its WAL does not record.
+  /// such a directory, and a leader's database that its WAL does not record is ignored.
   bool holds_lost_writes() const {
     return !lost_commit.empty() && (!member || member_ends_at(Case::kLostCommit));
   }
@@ -115,18 +141,8 @@ struct Evidence : recovery::StoredFiles {
   }
 };
 
-/// Reads all but the db's keys; never writes, takes no lock. Reads again if what looks
-/// like damage was a running member's doing.
-/// \param progress  as ScanSink's; may be empty
-/// *Errors:* kNotFound without segments; kUnavailable if it was so each time; I/O.
-Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
-                        const std::function<void(std::uint64_t)>& progress = {});
-
 /// Fails with kFailedPrecondition and the member's advice if Evidence::holds_lost_writes().
 Result<> check_no_lost_commit(const Evidence& evidence);
-
-/// Reads only the database and the `.snap` files. judge() cannot use the result. *Errors:* I/O.
-Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir);
 
 /// Whether the WAL has an intact entry of another term at the snapshot's index. The snapshot then
 /// came from a leader, and says nothing about the entries of this WAL.
@@ -143,11 +159,22 @@ inline bool is_forced(const raft::ConfChange& change) {
   return change.type == raft::ConfChangeType::kRemoveNode && change.id == 0;
 }
 
-/// Reads the db as a start does: every page of its tree, every record of its buckets. The first
-/// fault goes to `evidence.database`, and all other findings go to `evidence.examination`.
-/// \param progress  told of the share done; may be empty
-/// *Errors:* I/O.
-Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
-                    const std::function<void(double)>& progress = {});
+// Checks that the database, the WAL and the `.snap` files come from the same cluster history. If
+// they do not, each file may be valid and the member may start, but it would serve data that no
+// other member has. These functions do no I/O.
+
+struct Mismatch {
+  std::string why;
+  /// The `.snap` file that does not match the WAL. Empty if the database is the mismatched file.
+  std::string snap{};
+};
+
+/// Compares terms, members and `evidence.examination`. The result is empty if they all match.
+std::vector<Mismatch> mismatches_of(const Evidence& evidence);
+
+/// Returns the index of the last snapshot that does not follow from the WAL's own entries, or 0 if
+/// there is none. Such a snapshot came from the leader, so the local entries up to that index may
+/// never have been committed.
+raft::Index superseded_through(const Evidence& evidence);
 
 }  // namespace truss::waltool

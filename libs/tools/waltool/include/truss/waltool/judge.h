@@ -6,7 +6,6 @@
 
 #include "truss/raft/snapshot_mark.h"
 #include "truss/waltool/evidence.h"
-#include "truss/waltool/history_match.h"
 #include "truss/waltool/member_drift.h"
 
 /// The verdict on a member's files: log, `.snap` files and db together, as etcd opens them. Pure:

@@ -14,7 +14,7 @@ namespace truss::waltool {
 /// files are not laid out as a data directory.
 using MemberStart = std::optional<recovery::StartForecast>;
 
-/// Takes no lock and writes nothing. `evidence` may come from gather_without_wal(). With `accepted`
+/// Takes no lock and writes nothing. Depth::kSnapDir is enough for `evidence`. With `accepted`
 /// losses, it forecasts repair_as_member().
 MemberStart forecast_member(FileSystem& fs, const DataDir& where, const Evidence& evidence,
                             const AcceptedLosses& accepted = {});
@@ -43,5 +43,15 @@ Result<> record_loss(FileSystem& fs, tool::Names& names, const DataDir& where);
 
 const char* outcome_name(Outcome outcome);
 std::string member_start_text(const recovery::StartForecast& member);
+
+/// What one release of etcd would do with the files.
+struct ReleaseStart {
+  std::string release;  ///< `3.6`
+  std::string patch;    ///< the patch release for which `does` holds, unless `does` names others
+  std::string does;     ///< `starts`, or one line that describes the problem
+};
+/// Returns a prediction for each etcd release from 3.4 to 3.8. The result is empty for a WAL
+/// without a `snap` directory.
+std::vector<ReleaseStart> starts_by_release(const Evidence& evidence);
 
 }  // namespace truss::waltool

@@ -77,6 +77,8 @@ Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const 
 
 /// The first of `path.1`, `path.2` … that is free.
 std::string free_name(FileSystem& fs, const std::string& path);
+/// Returns `path` if it is free, or else free_name().
+std::string unused_path(FileSystem& fs, const std::string& path);
 
 /// Renames a file of the member to `path.broken` or `path.broken.N`, and returns the new path.
 /// *Errors:* I/O. *Durability:* none before a sync of the file's directory.

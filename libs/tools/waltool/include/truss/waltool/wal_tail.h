@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "truss/waltool/evidence.h"
+#include "truss/waltool/directory.h"
 
 /// Brings a copy of a stopped member's database to the state that the member would serve as the
 /// only voter. The "tail" is the part of the WAL after the database's consistent index.
@@ -37,13 +37,28 @@ struct WalTail {
 };
 
 /// Reads the data directory `path`, without a lock and without changing it. `wal_dir` is the
-/// member's --wal-dir, and may be empty.
-/// Errors: kNotFound if it has no WAL; kCorruption if its database is unreadable; I/O.
-Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir);
+/// member's --wal-dir, and may be empty. The database is compared with the WAL if there is a tail,
+/// or if `least` says so. Errors: kNotFound if it has no WAL; kCorruption if its database is
+/// unreadable; I/O.
+Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir,
+                          Depth least = Depth::kFiles);
 
 /// Applies the planned entries to the file `copy` in `copy_files`, a copy of `tail.dir.db`.
 /// Errors: those of apply::apply_offline(); kCorruption if the WAL has changed since read_tail().
 Result<> apply_tail(FileSystem& fs, const WalTail& tail, FileSystem& copy_files,
                     const std::string& copy);
+
+/// Returns a warning if the database at `db`, which has applied the entry `applied`, belongs to a
+/// member whose WAL has later entries or cannot be found. Returns an empty string otherwise.
+/// If etcd has written the database, this function reads the last segments of the WAL.
+std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied);
+
+/// Whether `path` is a directory that has a member's database, but not its WAL.
+bool lacks_wal(FileSystem& fs, const std::string& path);
+
+/// Checks that the WAL of the data directory `dir` can show all acknowledged writes. Reads the
+/// whole WAL. Errors: kCorruption if the database is corrupt; kFailedPrecondition if the WAL is
+/// missing, or cannot be applied for another reason.
+Result<> check_wal_applies(FileSystem& fs, const std::string& dir);
 
 }  // namespace truss::waltool
