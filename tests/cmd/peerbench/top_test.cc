@@ -40,8 +40,9 @@ TEST_CASE("top drops columns and shortens names to fit a narrow terminal") {
         {name, name, "leader", 0, {"truss", "0.8.0", "3.6.18", "serving", "", 2048, 2000, 0.01}});
   const top::Client client{
       {.user = "kube-apiserver", .address = "10.0.0.7", .user_agent = "grpc-go/1.71.0"}, usage};
-  report.load.last_minute = {60, usage, std::vector(9, client),
-                             std::vector(9, top::Prefix{"/registry/pods/", usage})};
+  report.load.last_minute = {60, usage, std::vector(9, client)};
+  for (const char* name : {"pods", "nodes", "leases", "events"})
+    report.load.last_minute.prefixes.push_back({"/registry/" + std::string(name) + "/", usage});
   const std::string text = truss::peerbench::render_top(report, {.rows = 4, .columns = 80});
   CAPTURE(text);
   const std::vector<std::string> lines = truss::split(text, '\n');
@@ -53,12 +54,12 @@ TEST_CASE("top drops columns and shortens names to fit a narrow terminal") {
     CHECK(text.find(part) != std::string::npos);
 }
 
-TEST_CASE("top shows the share of the load that its rows do not list") {
+TEST_CASE("top ranks the share of the load that its rows do not list") {
   truss::top::Report report;
   report.load.last_minute = {
       60, {.open_watches = 7, .load = 100}, {}, {{"/a/", {.load = 2}}, {"/b/", {.load = 1}}}};
   CHECK(truss::peerbench::render_top(report, {.rows = 1})
-            .ends_with("  2%  /a/\n 98%  (not listed, or without a key)\n"));
+            .ends_with(" 98%  (not listed, or without a key)\n  2%  /a/\n"));
 }
 
 TEST_CASE("top keeps its figures and whole tables on the screen while members are down") {

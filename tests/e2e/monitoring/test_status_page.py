@@ -111,6 +111,43 @@ def test_a_refresh_keeps_scroll_positions_and_the_selection(lab, open_page):
     assert tab.evaluate("scrollY") > 0
 
 
+def test_a_selected_row_stays_selected_when_it_moves_up(lab, open_page):
+    member = lab.member(TRUSS, "--enable-ui")
+    member.put("/a/key", "x" * 500_000)
+    member.put("/b/key", "x")
+    tab = open_page(member)
+    tab.evaluate("getSelection().selectAllChildren([...document.querySelectorAll('.usage td')].find(e => e.innerText == '/b/'))")
+    for _ in range(4):
+        member.put("/b/key", "x" * 1_000_000)
+    shows(tab, r"(?s)/b/.*/a/.*Last hour")
+    assert tab.evaluate("getSelection().toString()") == "/b/"
+
+
+def test_a_refresh_keeps_the_query_and_dates_the_state_from_its_request(lab, open_page):
+    member = lab.member(TRUSS, "--enable-ui")
+    tab = open_page(member, "/ui?member=1")
+    tab.evaluate("""const now = Date.now, send = fetch;
+                    window.fetch = (url, options) => {  // The first response takes a minute, and no other arrives.
+                        Object.assign(window, {url, fetch: () => new Promise(() => window.stalled = true)});
+                        Date.now = () => now() + 60_000;
+                        return send(url, options);
+                    }""")
+    assert refresh_until(tab, lambda: tab.evaluate("window.url"), "a refresh").endswith("/ui?member=1")
+    refresh_until(tab, lambda: tab.evaluate("window.stalled"), "the next refresh")
+    wait_for(lambda: age(tab) >= 60, "the age of the request")
+
+
+def test_a_rejected_login_does_not_look_like_an_outage(lab, browser):
+    member = lab.member(TRUSS, "--enable-ui")
+    member.enable_auth("old")
+    with Tab(browser, f"http://root:old@{member.endpoint}/ui") as tab:
+        heading = tab.each("header")
+        refresh_until(tab, lambda: tab.each("header") != heading, "a refresh with the login")
+        member.log_in("root", "old")
+        member.call("auth/user/changepw", name="root", password="new")
+        shows(tab, r"ago\. Access was denied\. Reload the page to log in\.\n")
+
+
 def test_keys_stay_text_and_only_the_own_script_runs(lab, open_page):
     member = lab.member(TRUSS, "--enable-ui")
     tab = open_page(member, "/ui/")
@@ -138,12 +175,13 @@ def test_load_is_attributed_to_the_parent_of_many_light_prefixes(lab, open_page)
         def hour():
             """Returns the name and the number of requests of each prefix in the last hour."""
             return tab.each("section:has(.usage) + section .period ~ tr", "[e.cells[0].innerText, e.cells[2].innerText]")
-        # A request that has waited for a CPU can be heavy enough for a row of its own.
+        # The heaviest sessions fill the remaining rows.
         requests = {name: int(count) for name, count in hour() if count != "-"}
-        assert requests["/sessions/"] > 580 and next(iter(requests)).startswith("/sessions/")
-        assert re.search(r" (59\d|600) .* /sessions/\n", top(member, flags=["--period=hour"]).out)
+        assert requests["/sessions/"] > 570 and next(iter(requests)).startswith("/sessions/")
+        assert re.search(r" (5[789]\d|600) .* /sessions/\n", top(member, flags=["--period=hour"]).out)
         put(f"/{uuid.uuid4()}/state" for _ in range(600))  # These keys have no common parent.
-    refresh_until(tab, lambda: hour()[-1][0].startswith("(not listed") and re.fullmatch(r"[56]\d\d", hour()[-1][1]), "the load that is not listed")
+    refresh_until(tab, lambda: any(name.startswith("(not listed") and re.fullmatch(r"[56]\d\d", count) for name, count in hour()[:2]),
+                  "the load that is not listed")
 
 
 def test_the_advice_for_a_full_quota_frees_the_deleted_keys(lab, open_page):
@@ -172,6 +210,28 @@ def test_the_advice_for_a_full_quota_frees_the_deleted_keys(lab, open_page):
         shell(command)
     for number in range(50):
         member.put(f"/jobs/result-{number}", "x" * 40_000)
+
+
+def test_the_advice_for_a_full_quota_shrinks_a_learner_and_can_be_repeated(lab, open_page):
+    cluster = lab.cluster(TRUSS, flags=["--enable-ui", "--quota-backend-bytes=3000000"])
+    member, learner = cluster[0], cluster.add(TRUSS, learner=True)
+    learner.launch()
+    with pytest.raises(GatewayError, match="database space exceeded"):
+        for number in range(2000):
+            member.put(f"/jobs/{number}", "x" * 100_000)
+    tab = open_page(member)
+    shrink = shows(tab, r'Learners \(m1\).*"(boltctl .*?)"')[1]
+    compact, defrag, disarm = commands(tab, "NOSPACE")
+    member.ctl("del", "--prefix", "/jobs/")
+    for command in compact, compact, defrag:
+        shell(command)
+    wait_for(lambda: "finished scheduled compaction" in learner.log, "the learner's compaction")
+    learner.stop()
+    run("sh", "-c", shrink.replace("DATA_DIR", str(learner.data)))
+    learner.launch()
+    shell(disarm)
+    refresh_until(tab, lambda: re.fullmatch(r"\d% of .*,\d% of .*", ",".join(tab.each("[data-name='Quota used']"))), "both files to shrink")
+    assert "NOSPACE alarm)" not in tab.text
 
 
 def test_the_summary_names_members_near_their_quota_and_says_what_is_unknown(lab, open_page):

@@ -100,6 +100,21 @@ TEST_CASE_FIXTURE(ThreeMembers, "a report of Truss 0.9.0 leaves the quota and th
                                                   "the round-trip time from s2 to s3"});
 }
 
+TEST_CASE("prefixes are added up under their parent only if they have no place") {
+  std::vector<truss::top::Prefix> prefixes = {{"/r/hot/", {.load = 700}},
+                                              {"/web/a/", {.load = 50}}};
+  for (std::uint64_t i = 0; i < 10; ++i)
+    prefixes.push_back({"/r/" + std::to_string(i) + "/", {.load = 40 - i}});
+  CHECK(fit_prefixes(prefixes, 11).back().prefix == "/r/8/");
+  const auto four = fit_prefixes(prefixes, 4);
+  REQUIRE(four.size() == 4);
+  CHECK(four[0].prefix == "/r/hot/");
+  CHECK(four[1].prefix == "/r/");
+  CHECK(four[1].usage.load == 315);
+  CHECK(four[2].prefix == "/web/a/");
+  CHECK(four[3].prefix == "/r/0/");
+}
+
 TEST_CASE("a report survives JSON, and its text is inert afterwards") {
   const std::string json = truss::top::to_json(report_of(truss::ui::testing::troubled()));
   CHECK(truss::top::to_json(truss::top::parse_report(json).value()) == json);

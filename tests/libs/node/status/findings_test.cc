@@ -64,10 +64,19 @@ TEST_CASE_FIXTURE(CalmCluster, "a full file of free pages needs no compaction") 
 
 TEST_CASE_FIXTURE(CalmCluster, "a member that does not respond is a finding, and no endpoint") {
   now.members[1].status = {.state = "not_responding"};
-  set_link(0, 1, 3);
   CHECK(only_finding().what == "Members that do not respond: s2");
   now.alarms = {{truss::ui::AlarmKind::kNoSpace, "s1"}};
   CHECK(commands().at(0).find("10.0.0.2") == std::string::npos);
+  CHECK(findings(now).at(0).advice.find("do not respond (s2)") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(CalmCluster,
+                  "the leadership moves away from a link that is too slow for the survey") {
+  set_link(0, 1, 1.7);
+  set_link(0, 2, 1.7);
+  now.members[1].status = now.members[2].status = {.state = "not_responding"};
+  now.members[1].round_trips.clear();
+  CHECK(commands().at(0).ends_with(" move-leader 91bc3c398fb3c146"));
 }
 
 TEST_CASE_FIXTURE(CalmCluster, "another member without a leader is a finding") {

@@ -2,24 +2,11 @@
 
 #include <absl/hash/hash.h>
 
-#include <map>
-
+#include "truss/common/first_directory.h"
 #include "usage/usage_names.h"
 
 namespace truss::api {
 namespace {
-
-/// The prefixes below one parent.
-struct Siblings {
-  std::size_t count = 0;
-  std::uint64_t load = 0;  ///< includes the load that has already moved to the parent
-};
-
-/// A prefix is listed if it has few siblings, or at least 5% of the load below its parent.
-bool is_listed_alone(std::uint64_t load, const Siblings& siblings) {
-  constexpr std::size_t kFewSiblings = 8;
-  return siblings.count <= kFewSiblings || load >= siblings.load / 20;
-}
 
 template <class... OnEvict>
 void add_prefix(TopUsage& sketch, ByteView prefix, const Usage& usage, OnEvict... on_evict) {
@@ -32,7 +19,7 @@ void add_prefix(TopUsage& sketch, ByteView prefix, const Usage& usage, OnEvict..
 
 void TopPrefixes::add(ByteView prefix, const Usage& usage) {
   add_prefix(prefixes_, prefix, usage, [this](const TopUsage::Entry& evicted) {
-    add_prefix(parents_, usage_parent(evicted.name), evicted.usage);
+    add_prefix(parents_, first_directory(evicted.name), evicted.usage);
   });
 }
 
@@ -46,24 +33,13 @@ void TopPrefixes::clear() {
   parents_.clear();
 }
 
-std::vector<PrefixUsage> TopPrefixes::heaviest(std::size_t count) const {
-  std::map<ByteView, Siblings> below;
-  for (const TopUsage::Entry& entry : parents_.entries())
-    below[entry.name].load = entry.usage.load();
-  for (const TopUsage::Entry& entry : prefixes_.entries()) {
-    Siblings& siblings = below[usage_parent(entry.name)];
-    ++siblings.count;
-    siblings.load += entry.usage.load();
-  }
-  TopUsage listed(prefixes_.entries().size() + parents_.entries().size() + 2);  // never evicts
-  listed.merge(parents_);
-  for (const TopUsage::Entry& entry : prefixes_.entries()) {
-    const ByteView parent = usage_parent(entry.name);
-    const bool alone = is_listed_alone(entry.usage.load(), below[parent]);
-    add_prefix(listed, alone ? ByteView(entry.name) : parent, entry.usage);
-  }
+std::vector<PrefixUsage> TopPrefixes::all() const {
+  const std::size_t count = prefixes_.entries().size() + parents_.entries().size();
+  TopUsage both(count + 2);  // never evicts
+  both.merge(parents_);
+  both.merge(prefixes_);
   std::vector<PrefixUsage> out;
-  for (const TopUsage::Entry* entry : listed.heaviest(count))
+  for (const TopUsage::Entry* entry : both.heaviest(count))
     out.push_back({entry->name, entry->usage});
   return out;
 }

@@ -22,9 +22,8 @@ class TopPrefixes {
   void merge(const TopPrefixes& other);
   void clear();
 
-  /// Returns at most `count` entries by descending load. A prefix that is one of many light ones
-  /// below its parent is counted in the entry of that parent.
-  std::vector<PrefixUsage> heaviest(std::size_t count) const;
+  /// Returns the prefixes and the parents by descending load.
+  std::vector<PrefixUsage> all() const;
 
  private:
   TopUsage prefixes_;

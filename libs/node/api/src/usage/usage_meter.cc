@@ -136,7 +136,7 @@ UsageWindow UsageMeter::window(const std::vector<Period>& ring, std::size_t coun
   for (const TopUsage::Entry* entry : sum.clients.heaviest(kTopUsageEntries)) {
     out.clients.push_back(UsageClient::decode(entry->name, entry->usage));
   }
-  out.prefixes = sum.prefixes.heaviest(kTopUsageEntries);
+  out.prefixes = sum.prefixes.all();
   return out;
 }
 

@@ -54,9 +54,4 @@ ByteView usage_prefix(ByteView key) {
   return key.substr(0, end);
 }
 
-ByteView usage_parent(ByteView prefix) {
-  const std::size_t separator = prefix.find_first_of("/:", 1);
-  return separator == ByteView::npos ? prefix : prefix.substr(0, separator + 1);
-}
-
 }  // namespace truss::api

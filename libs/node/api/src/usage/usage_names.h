@@ -36,7 +36,5 @@ class UsageClient {
 /// resource in Kubernetes, or three if the second is an API group such as `cert-manager.io`. A
 /// directory ends with `/` or `:`. A key outside of any directory counts up to its first digit.
 ByteView usage_prefix(ByteView key);
-/// Returns the first directory of `prefix`, or `prefix` itself if it has none.
-ByteView usage_parent(ByteView prefix);
 
 }  // namespace truss::api

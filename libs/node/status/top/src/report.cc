@@ -1,6 +1,9 @@
 #include "truss/top/report.h"
 
 #include <algorithm>
+#include <map>
+
+#include "truss/common/first_directory.h"
 
 namespace truss::top {
 namespace {
@@ -29,10 +32,10 @@ void add_entries(std::vector<Entry>& sum, const std::vector<Entry>& part, Key En
 }
 
 template <class Entry>
-void keep_heaviest(std::vector<Entry>& entries) {
+void keep_heaviest(std::vector<Entry>& entries, std::size_t most) {
   std::stable_sort(entries.begin(), entries.end(),
                    [](const Entry& a, const Entry& b) { return a.usage.load > b.usage.load; });
-  if (entries.size() > kMaxEntries) entries.resize(kMaxEntries);
+  if (entries.size() > most) entries.resize(most);
 }
 
 /// The members' windows differ in length, so a sum can keep either the amounts or the rates exact.
@@ -51,8 +54,8 @@ Window combine_windows(const std::vector<Load>& loads, Window Load::*window, Exa
     add_entries(out.clients, part.clients, &Client::identity, factor);
     add_entries(out.prefixes, part.prefixes, &Prefix::prefix, factor);
   }
-  keep_heaviest(out.clients);
-  keep_heaviest(out.prefixes);
+  keep_heaviest(out.clients, kMaxEntries);
+  out.prefixes = fit_prefixes(std::move(out.prefixes), kMaxEntries);
   return out;
 }
 
@@ -70,6 +73,28 @@ void add_minutes(std::vector<Minute>& sum, const std::vector<Minute>& part) {
 }
 
 }  // namespace
+
+std::vector<Prefix> fit_prefixes(std::vector<Prefix> prefixes, std::size_t most) {
+  keep_heaviest(prefixes, prefixes.size());
+  std::map<std::string_view, Usage> rows;
+  for (const Prefix& one : prefixes) add_usage(rows[one.prefix], one.usage, 1);
+  const auto has_place = [&](const Prefix& one) {
+    const auto rivals = std::ranges::count_if(rows, [&](const auto& row) {
+      return row.second.load >= one.usage.load && row.first != one.prefix;
+    });
+    return static_cast<std::size_t>(rivals) < most;
+  };
+  for (std::size_t rank = prefixes.size(); rank-- > 0;) {
+    const Prefix& one = prefixes[rank];
+    if (rank < most && has_place(one)) break;
+    if (const auto row = rows.extract(one.prefix))
+      add_usage(rows[first_directory(one.prefix)], row.mapped(), 1);
+  }
+  std::vector<Prefix> out;
+  for (const auto& [name, usage] : rows) out.push_back({std::string(name), usage});
+  keep_heaviest(out, most);
+  return out;
+}
 
 Load combine(const std::vector<Load>& loads) {
   Load out{combine_windows(loads, &Load::recent, Exact::kRates),

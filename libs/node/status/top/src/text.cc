@@ -26,7 +26,9 @@ std::vector<UsageRow> rows_and_rest(const std::vector<Entry>& entries, const Usa
     for (const UsageField& field : kUsageFields)
       rest.*field.value -= std::min(rest.*field.value, entries[i].usage.*field.value);
   }
-  if (rest.load > total.load / 200) rows.push_back({rest_name, rest});
+  if (rest.load <= total.load / 200) return rows;
+  const auto lighter = [&](const UsageRow& row) { return row.usage.load < rest.load; };
+  rows.insert(std::ranges::find_if(rows, lighter), {rest_name, rest});
   return rows;
 }
 
@@ -136,7 +138,8 @@ std::vector<UsageRow> usage_rows(const std::vector<Prefix>& prefixes, const Usag
                                  std::size_t most) {
   Usage of_prefixes = total;
   of_prefixes.open_watches = 0;  // Prefixes count watches only when they are created.
-  return rows_and_rest(prefixes, of_prefixes, most, "(not listed, or without a key)");
+  return rows_and_rest(fit_prefixes(prefixes, most), of_prefixes, most,
+                       "(not listed, or without a key)");
 }
 
 }  // namespace truss::top

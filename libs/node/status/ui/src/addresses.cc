@@ -77,7 +77,12 @@ std::string status_command(const Overview& now) {
 std::string compact_command(const Overview& now) {
   // A linearizable read of any key returns a revision that includes all completed deletions.
   const std::string revision = etcdctl(now, R"(get / -w fields | awk '/^"Revision"/ {print $3}')");
-  return etcdctl(now, "compaction --physical --command-timeout 10m \"$(" + revision + ")\"");
+  // etcdctl fails if that revision is already compacted. The filter hides only that error.
+  const std::string filter =
+      "awk '/compacted revision/ {ok = 1} /has been compacted/ {ok = 1; next} {print} END {exit "
+      "!ok}'";
+  return etcdctl(
+      now, "compaction --physical --command-timeout 10m \"$(" + revision + ")\" 2>&1 | " + filter);
 }
 
 std::string defrag_command(const Overview& now) {

@@ -194,8 +194,8 @@ Html usage_sections(const Overview& now) {
   return out << usage_table(now.load, &top::Window::clients) << coverage(now)
              << "</section><section class=wide><h2>Top prefixes</h2>"
              << usage_table(now.load, &top::Window::prefixes)
-             << "<p class=soft>Many light prefixes are added up under their first directory. No "
-                "request is counted in two rows.</p></section>";
+             << "<p class=soft>Prefixes that are too light for a row of their own are added up "
+                "under their first directory. No request is counted in two rows.</p></section>";
 }
 
 Html events_section(const Overview& now) {

@@ -44,6 +44,7 @@ top::Window window_of(const api::UsageWindow& window) {
   }
   for (const api::PrefixUsage& prefix : window.prefixes)
     out.prefixes.push_back({visible_text(prefix.prefix), usage_of(prefix.usage)});
+  out.prefixes = top::fit_prefixes(std::move(out.prefixes), top::kMaxEntries);
   return out;
 }
 

@@ -302,11 +302,11 @@ std::vector<Finding> findings(const Overview& now) {
   add_sick_members(now, out);
   add_expiring_certificates(now, out);
   add_lost_members(now, out);
+  add_slow_links(now, out);  // A slow link can cause the next findings.
   add_silent_members(now, out);
   add_members_without_leader(now, out);
   add_leader_changes(now, out);
   add_disk(now, out);
-  add_slow_links(now, out);
   add_lag(now, out);
   add_watches(now, out);
   if (!has_quorum(now)) {

@@ -36,15 +36,22 @@ std::optional<double> quota_use(const Member& member) {
 
 std::string quota_use_text(double use) { return std::to_string(std::llround(use * 100)) + "%"; }
 
-std::optional<double> round_trip(const Member& from, const Member& to) {
+bool is_slow_round_trip(const Overview& now, double seconds) {
+  constexpr double kSlowSeconds = 0.050;  // the threshold of `peerbench doctor`
+  return seconds >=
+         std::max(kSlowSeconds, std::chrono::duration<double>(now.heartbeat_interval).count());
+}
+
+std::optional<double> round_trip(const Overview& now, const Member& from, const Member& to) {
   const auto found = from.round_trips.find(to.id);
-  if (found == from.round_trips.end() || !responds(from) || !responds(to)) return std::nullopt;
+  if (found == from.round_trips.end() || !responds(from) || !to.connected) return std::nullopt;
+  if (!responds(to) && !is_slow_round_trip(now, found->second)) return std::nullopt;
   return found->second;
 }
 
 std::optional<double> local_round_trip(const Overview& now, const Member& to) {
   const auto self = std::ranges::find(now.members, true, &Member::self);
-  return self == now.members.end() ? std::nullopt : round_trip(*self, to);
+  return self == now.members.end() ? std::nullopt : round_trip(now, *self, to);
 }
 
 }  // namespace truss::ui

@@ -10,8 +10,6 @@
 namespace truss::ui {
 namespace {
 
-constexpr double kSlowRoundTrip = 0.050;  // the threshold of `peerbench doctor`, in seconds
-
 struct Link {
   const Member* first;
   const Member* second;
@@ -22,24 +20,30 @@ struct Link {
 };
 
 Link link_between(const Overview& now, const Member& first, const Member& second) {
-  const double limit =
-      std::max(kSlowRoundTrip, std::chrono::duration<double>(now.heartbeat_interval).count());
   const std::optional<double> seconds =
-      std::max({round_trip(first, second), round_trip(second, first)});
-  return {&first, &second, seconds, seconds >= limit};
+      std::max({round_trip(now, first, second), round_trip(now, second, first)});
+  return {&first, &second, seconds, seconds && is_slow_round_trip(now, *seconds)};
+}
+
+/// Whether the member responds to the survey or to probes, which wait longer than the survey does.
+bool is_running(const Overview& now, const Member& member) {
+  return responds(member) || std::ranges::any_of(now.members, [&](const Member& other) {
+           return round_trip(now, other, member).has_value();
+         });
 }
 
 std::vector<Link> all_links(const Overview& now) {
   std::vector<Link> out;
   for (auto first = now.members.begin(); first != now.members.end(); ++first) {
     for (auto second = first + 1; second != now.members.end(); ++second) {
-      if (responds(*first) && responds(*second)) out.push_back(link_between(now, *first, *second));
+      if (is_running(now, *first) && is_running(now, *second))
+        out.push_back(link_between(now, *first, *second));
     }
   }
   return out;
 }
 
-/// Counts the links of one member to the other voters that respond.
+/// Counts the links of one member to the other voters that are running.
 struct VoterLinks {
   std::size_t fast = 0;
   std::size_t slow = 0;
@@ -49,7 +53,7 @@ struct VoterLinks {
 VoterLinks voter_links(const Overview& now, const Member& member) {
   VoterLinks out;
   for (const Member& other : now.members) {
-    if (&other == &member || other.learner || !responds(other)) continue;
+    if (&other == &member || other.learner || !is_running(now, other)) continue;
     const Link link = link_between(now, member, other);
     ++(link.slow ? out.slow : link.seconds ? out.fast : out.unknown);
   }
@@ -66,7 +70,8 @@ bool needs_slow_link_for_quorum(const Overview& now, const Member& member) {
 const Member* better_leader(const Overview& now) {
   const Member* best = nullptr;
   for (const Member& m : now.members) {
-    if (m.learner || !responds(m) || !m.status.faults.empty() || needs_slow_link_for_quorum(now, m))
+    if (m.learner || !is_running(now, m) || !m.status.faults.empty() ||
+        needs_slow_link_for_quorum(now, m))
       continue;
     if (best == nullptr || voter_links(now, m).fast > voter_links(now, *best).fast) best = &m;
   }

@@ -5,7 +5,7 @@
 
 #include "truss/ui/overview.h"
 
-/// Checks the links between all pairs of members that respond. The round-trip time of a link is the
+/// Checks the links between all pairs of running members. The round-trip time of a link is the
 /// longer one of the latest probes that its two members have sent to each other.
 namespace truss::ui {
 

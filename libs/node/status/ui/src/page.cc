@@ -66,7 +66,7 @@ Html finding(const Finding& f) {
   }
   out.text(f.what, 400) << "</h3><p>";
   out.text(f.why, 400) << "</p><p>";
-  out.text(f.advice, 600) << "</p>";
+  out.text(f.advice, 2000) << "</p>";
   for (const std::string& command : f.commands) {
     out << "<code>";
     out.text(command, kLongestCommand) << "</code>";
@@ -209,8 +209,8 @@ Html head(const Overview& now) {
   return out.title(shortened(now.self, kShownBytes) + " · Truss")
          << kStyle
          << "</head><body><div id=old><b role=alert>Out of date:</b> <b>this is the state of <span "
-            "id=age></span> ago.</b> <span id=cause></span> "
-            "Try the page of another member.</div><noscript><p><b>Without JavaScript, this page "
+            "id=age></span> ago.</b> <span id=cause></span></div><noscript><p><b>Without "
+            "JavaScript, this page "
             "does not refresh.</b></p></noscript>";
 }
 

@@ -10,7 +10,10 @@ namespace truss::ui {
 inline constexpr Markup kScript = R"js(
 "use strict";
 const intervalMs = 10000, oldAfterMs = 15000, timeoutMs = 30000;
-let title = document.title, updated = Date.now(), failure = "", busy = false;
+const elsewhere = " Try the page of another member.";
+let title = document.title, failure = "", busy = false;
+// A state dates from its request, because the response can be delayed.
+let updated = Date.now() - performance.now() + (performance.getEntriesByType("navigation")[0]?.requestStart ?? 0);
 
 const keyOf = node => node.nodeName + " " + node.dataset?.key;
 
@@ -29,6 +32,9 @@ function update(shown, fresh) {
   });
   for (const old of unused) old.remove();
   children.forEach((child, at) => {
+    // Moving a node clears its selection, so the nodes before it make way and are inserted again.
+    const selected = child.parentNode === shown && getSelection().containsNode(child, true);
+    while (selected && shown.childNodes[at] !== child) shown.childNodes[at].remove();
     if (shown.childNodes[at] !== child) shown.insertBefore(child, shown.childNodes[at] ?? null);
   });
   return shown;
@@ -44,28 +50,33 @@ function showAge() {
   document.body.classList.toggle("old", old);
   document.title = (old ? "Out of date: " : "") + title;
   document.getElementById("age").textContent = ageText(age / 1000);
-  document.getElementById("cause").textContent = failure || "The member has not responded.";
+  document.getElementById("cause").textContent = failure || "No newer state has arrived." + elsewhere;
 }
 
 async function refresh() {
   if (busy) return;
   busy = true;
+  const requested = Date.now();
   try {
-    const response = await fetch(location.origin + location.pathname, {signal: AbortSignal.timeout(timeoutMs)});
+    const response = await fetch(location.origin + location.pathname + location.search,
+                                 {headers: {"X-Requested-With": "XMLHttpRequest"}, signal: AbortSignal.timeout(timeoutMs)});
     const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
     if (response.ok && fresh.getElementById("state")) {
       for (const part of ["style", "#state"]) update(document.querySelector(part), fresh.querySelector(part));
-      [title, updated, failure] = [fresh.title, Date.now(), ""];
+      [title, updated, failure] = [fresh.title, requested, ""];
+    } else if (response.status === 401 || response.status === 403) {
+      failure = "Access was denied. Reload the page to log in.";
     } else {
-      failure = `The member did not return this page (HTTP status ${response.status}).`;
+      failure = `The latest refresh did not return this page (HTTP status ${response.status}).` + elsewhere;
     }
-  } catch {
-    failure = "The member cannot be reached.";
+  } catch (error) {
+    failure = (error.name === "TypeError" ? "This address cannot be reached." : "The latest refresh did not finish.") + elsewhere;
   }
   busy = false;
   showAge();
 }
 
+showAge();
 setInterval(refresh, intervalMs);
 setInterval(showAge, 1000);
 // Browsers delay the timers of a hidden tab.

@@ -17,7 +17,7 @@ constexpr std::uint64_t kMinDefragBytes = 256 << 20;
 constexpr const char* kDeleteFirst =
     "First delete the keys that you no longer need; boltctl top shows what uses the space. Then "
     "run the commands in order. The compaction "
-    "discards all history. If it reports that the revision has been compacted, continue. ";
+    "discards all history. ";
 
 bool is_near_quota(const Member& member) { return quota_use(member) >= kNearlyFull; }
 
@@ -25,13 +25,43 @@ bool is_mostly_free(const Space& s) {
   return s.file_bytes >= kMinDefragBytes && s.used_bytes <= s.file_bytes / 2;
 }
 
+/// Whether the member's database can cause an alarm, as far as the page knows.
+bool may_be_near_quota(const Member& member) {
+  if (member.name.empty() || member.status.quota_bytes == 0) return false;
+  return !quota_use(member) || is_near_quota(member);
+}
+
+/// Returns the sentences that tell how to shrink the files that defrag_command() leaves out, among
+/// those of the `selected` members. Each sentence ends with a space.
+std::string steps_for_skipped_members(const Overview& now, bool (*selected)(const Member&)) {
+  const std::string absent =
+      member_names(now, [&](const Member& m) { return selected(m) && !responds(m); });
+  const std::string learners =
+      member_names(now, [&](const Member& m) { return selected(m) && m.learner; });
+  std::string out;
+  if (!absent.empty()) {
+    out += "The commands skip the members that do not respond (" + absent +
+           "), which can raise the alarm when they return. Bring them back first, or follow this "
+           "page's advice again when they have caught up. ";
+  }
+  if (!learners.empty()) {
+    out += "Learners (" + learners +
+           ") reject defrag. Directly after that command, wait until each learner has logged "
+           "\"finished scheduled compaction\" for the latest compaction, stop it, run \"boltctl "
+           "compact DATA_DIR --in-place "
+           "--discard-original\" on its machine, and start it. ";
+  }
+  return out;
+}
+
 void add_no_space_alarm(const Overview& now, const std::string& members,
                         std::vector<Finding>& out) {
   out.push_back({Finding::Severity::kStopped,
                  "Out of space (NOSPACE alarm): the cluster accepts only reads and deletes",
                  "The database reached its quota, or the disk is full, on " + members + ".",
-                 std::string(kDeleteFirst) + "Alternatively, restart the members with a larger "
-                                             "--quota-backend-bytes and disarm the alarm.",
+                 kDeleteFirst + steps_for_skipped_members(now, may_be_near_quota) +
+                     "Alternatively, restart the members with a larger "
+                     "--quota-backend-bytes and disarm the alarm.",
                  {compact_command(now), defrag_command(now), etcdctl(now, "alarm disarm")}});
 }
 
@@ -60,15 +90,17 @@ void add_quotas(const Overview& now, std::vector<Finding>& out) {
     needs_compaction |= !(m.self && is_mostly_free(now.space));
   }
   if (members.empty()) return;
-  Finding found{Finding::Severity::kDanger,
-                "The database is near its quota on " + members,
-                "When one member's database reaches its quota, the whole cluster accepts only "
-                "reads and deletes.",
-                "At least half of the file is free pages, so it is enough to defragment.",
-                {defrag_command(now)}};
+  const std::string skipped = steps_for_skipped_members(now, may_be_near_quota);
+  Finding found{
+      Finding::Severity::kDanger,
+      "The database is near its quota on " + members,
+      "When one member's database reaches its quota, the whole cluster accepts only "
+      "reads and deletes.",
+      "At least half of the file is free pages, so it is enough to defragment. " + skipped,
+      {defrag_command(now)}};
   if (needs_compaction) {
     found.advice =
-        std::string(kDeleteFirst) + "Alternatively, raise --quota-backend-bytes." +
+        kDeleteFirst + skipped + "Alternatively, raise --quota-backend-bytes." +
         (now.space.auto_compacts ? ""
                                  : " Set --auto-compaction-retention to compact automatically.");
     found.commands.insert(found.commands.begin(), compact_command(now));
@@ -84,7 +116,8 @@ void add_free_pages(const Overview& now, std::vector<Finding>& out) {
                      binary_size_text(s.file_bytes - s.used_bytes),
                  "New data will reuse these free pages.",
                  "The member shrinks the file gradually with each commit, unless "
-                 "--auto-defrag=false is set. To reclaim the space now, defragment.",
+                 "--auto-defrag=false is set. To reclaim the space now, defragment. " +
+                     steps_for_skipped_members(now, [](const Member& m) { return m.self; }),
                  {defrag_command(now)}});
 }
 

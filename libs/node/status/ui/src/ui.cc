@@ -39,6 +39,7 @@ struct WebRequest {
   std::string certificate;
   std::string user_agent;
   Visitors visitors;
+  bool from_script;  ///< a refresh by the page's script
 };
 
 /// A slot in a bounded queue, which is released when the object is destroyed.
@@ -130,7 +131,8 @@ struct Ui::Impl {
                            request.peer,
                            request.certificate_name,
                            std::string(request.header("user-agent")),
-                           visitors};
+                           visitors,
+                           !request.header("x-requested-with").empty()};
     thread->post(
         [this, reply, web_request = std::move(web_request), slot = std::move(slot)]() mutable {
           reply.closed() ? reply.abort() : answer_web_request(web_request, reply, std::move(slot));
@@ -177,8 +179,9 @@ struct Ui::Impl {
            {"remote-addr", web_request.remote},
            {"error", permission.refusal}});
     }
-    // A browser asks for another login only after status 401.
-    const int status = web_request.view == View::kPage ? 401 : permission.status;
+    // A browser asks for another login only after status 401. A refresh would wait for that prompt.
+    const int page_status = web_request.from_script ? 403 : 401;
+    const int status = web_request.view == View::kPage ? page_status : permission.status;
     net::Metadata headers = kTextHeaders;
     if (status == 401)
       headers.emplace_back("WWW-Authenticate", "Basic realm=\"etcd\", charset=\"UTF-8\"");

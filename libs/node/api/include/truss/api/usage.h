@@ -89,7 +89,7 @@ struct PrefixUsage {
   Usage usage;
 };
 
-/// The most entries that a list of a UsageWindow has.
+/// The most clients that a UsageWindow lists. It has every prefix that the meter has kept.
 inline constexpr std::size_t kTopUsageEntries = 20;
 
 /// The heaviest clients and prefixes of a period that ends now. When there are hundreds of them,

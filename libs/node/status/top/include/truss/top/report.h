@@ -107,6 +107,10 @@ struct Load {
   std::vector<Minute> minutes{};  ///< of the last hour, from the oldest to the current one
 };
 
+/// Returns at most `most` entries by descending load. A prefix that is too light to be among them
+/// is added to the entry of its first directory, which competes for a place like any other entry.
+std::vector<Prefix> fit_prefixes(std::vector<Prefix> prefixes, std::size_t most);
+
 /// Returns the sum of the members' loads. A client or prefix that several members list becomes one
 /// entry.
 Load combine(const std::vector<Load>& loads);

@@ -42,8 +42,8 @@ struct UsageRow {
   std::string name;
   Usage usage;
 };
-/// Returns the rows of the first `most` entries. If more than half a percent of the load of `total`
-/// is not in those rows, a last row has the rest.
+/// Returns rows by descending load: `most` for the heaviest entries (see fit_prefixes()), and one
+/// for the rest of `total` if that is more than half a percent of the load.
 std::vector<UsageRow> usage_rows(const std::vector<Client>& clients, const Usage& total,
                                  std::size_t most);
 std::vector<UsageRow> usage_rows(const std::vector<Prefix>& prefixes, const Usage& total,
