@@ -66,6 +66,8 @@ int weight(const Divergence& p) { return p.majority ? 2 : p.committed ? 1 : 0; }
 
 Result<std::vector<Divergence>> compare_histories(FileSystem& fs,
                                                   const std::vector<LogOfMember>& logs) {
+  std::vector<Divergence> out(logs.size());
+  if (logs.size() < 2) return out;
   std::vector<EntrySums> sums(logs.size());
   for (std::size_t i = 0; i < logs.size(); ++i) {
     TRUSS_TRY(each_entry(fs, logs[i].dir, [&](const LogEntry& entry) {
@@ -73,7 +75,6 @@ Result<std::vector<Divergence>> compare_histories(FileSystem& fs,
       return true;
     }));
   }
-  std::vector<Divergence> out(logs.size());
   std::vector<std::vector<std::size_t>> others(logs.size());
   for (std::size_t i = 0; i < logs.size(); ++i) {
     for (std::size_t n = 0; n < logs.size(); ++n) {

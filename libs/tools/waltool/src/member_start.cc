@@ -110,6 +110,9 @@ MemberStart forecast_member(FileSystem& fs, const DataDir& where, const Evidence
   }
   if (!evidence.db || evidence.db->membership.members.empty())
     assume_initial_cluster(known_members(evidence), *config);
+  // The checkpoint lets a member skip pages, which changes its decision only if one is corrupt.
+  // Otherwise this setting spares the forecast from loading the key index.
+  config->initial_corrupt_check = !evidence.db_lost();
   tool::UnlockedFiles files(fs);
   SystemProcess process;
   return with_offline_member(files, process, [&](const recovery::Services& env) {

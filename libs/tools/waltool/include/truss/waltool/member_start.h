@@ -14,8 +14,8 @@ namespace truss::waltool {
 /// files are not laid out as a data directory.
 using MemberStart = std::optional<recovery::StartForecast>;
 
-/// Takes no lock and writes nothing. Depth::kSnapDir is enough for `evidence`. With `accepted`
-/// losses, it forecasts repair_as_member().
+/// Takes no lock and writes nothing. `evidence` needs Depth::kDatabase, or Depth::kSnapDir if there
+/// is no WAL. With `accepted` losses, it forecasts repair_as_member().
 MemberStart forecast_member(FileSystem& fs, const DataDir& where, const Evidence& evidence,
                             const AcceptedLosses& accepted = {});
 
