@@ -418,7 +418,9 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "rebuilds the key index. "
           "A file without a trailer fails the check unless you pass --skip-hash-check. The "
           "exception is the "
-          "database in a member's data directory, which never has a trailer.")
+          "database in a member's data directory, which never has a trailer. In the directory of a "
+          "stopped member, the database must also fit the WAL, and the WAL must have all later "
+          "writes.")
       .describe(
           "A running member's database is checked in place, without a lock or a copy. If the "
           "member commits during the check, only the pages of the tree are checked, and the report "
