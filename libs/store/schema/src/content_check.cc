@@ -31,9 +31,11 @@ class RecordCheck {
         leases_(leases),
         report_(report) {}
 
+  void prefetch(const Fingerprint& key) { shard_of(key).live.prefetch(key); }
+
   /// Errors: kCorruption if the order of the records is lost.
-  Result<> add(ByteView key, ByteView value) {
-    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(key));
+  Result<> add(const ScannedRecord& record) {
+    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(record.key));
     if (at.revision <= at_) {
       return fail(Code::kCorruption, "revision " + text_of(at.revision) +
                                          " is out of order: it follows revision " + text_of(at_));
@@ -42,17 +44,17 @@ class RecordCheck {
     check_no_revision_is_missing();
     ++counts_.records;
     counts_.tombstones += at.tombstone ? 1 : 0;
-    if (value.empty()) {
+    if (record.value.empty()) {
       // A restore that bumps the revision writes an empty record, and marks it as compacted.
       if (at_.main > compacted_) say(FaultKind::kInvalid, "the record is empty");
       return {};
     }
-    const auto kv = decode_key_value(value);
+    const auto& kv = record.kv;
     if (!kv) {
       skipped_record_ = true;
       say(FaultKind::kUnreadable, kv.error().message);
-    } else if (check_encoding(*kv, value)) {
-      at.tombstone ? add_tombstone(*kv) : add_put(*kv);
+    } else if (check_encoding(*kv, record.value)) {
+      at.tombstone ? add_tombstone(record.name) : add_put(*kv, record.name);
     }
     return {};
   }
@@ -137,8 +139,7 @@ class RecordCheck {
     return false;
   }
 
-  void add_tombstone(const KeyValueView& kv) {
-    const Fingerprint key = fingerprint(kv.key);
+  void add_tombstone(const Fingerprint& key) {
     Shard& shard = shard_of(key);
     if (shard.live.erase(key) == 0 && at_.main > compacted_)
       say(FaultKind::kMissingVersion, "the record deletes a key that does not exist");
@@ -146,9 +147,8 @@ class RecordCheck {
     missing_leases_.erase(key);
   }
 
-  void add_put(const KeyValueView& kv) {
+  void add_put(const KeyValueView& kv, const Fingerprint& key) {
     check_numbers(kv);
-    const Fingerprint key = fingerprint(kv.key);
     Shard& shard = shard_of(key);
     const auto [it, was_absent] = shard.live.try_emplace(key);
     const bool was_deleted = was_absent && shard.deleted.erase(key) > 0;
@@ -302,12 +302,13 @@ class ContentCheck {
     constexpr std::uint64_t kBytesBetweenDrops = 2 << 20;
     RecordCheck records(out_.compact_revision, lease_ids_, report_);
     std::uint64_t bytes = 0;
-    TRUSS_TRY(scan_bucket(tx_, BucketId::kKey, [&](ByteView key, ByteView value) {
-      if ((bytes += key.size() + value.size()) >= kBytesBetweenDrops) {
+    const auto prefetch = [&](const Fingerprint& key) { records.prefetch(key); };
+    TRUSS_TRY(scan_records(tx_, prefetch, [&](const ScannedRecord& record) {
+      if ((bytes += record.key.size() + record.value.size()) >= kBytesBetweenDrops) {
         bytes = 0;
         tx_.drop_resident();
       }
-      return records.add(key, value);
+      return records.add(record);
     }));
     if (out_.revision) out_.counts = records.counts();
     // An unreadable lease or a later unreadable record would make a lease look missing.

@@ -19,10 +19,11 @@ namespace {
 /// Receives the records in revision order, and finds the keys that skip a version.
 class VersionCheck {
  public:
+  void prefetch(const Fingerprint& key) const { keys_[key.high % keys_.size()].prefetch(key); }
+
   /// Checks that a put's version follows the key's previous version. The first record left by a
   /// compaction, which is `compacted`, may have any version.
-  void add(const KeyValueView& kv, bool tombstone, bool compacted) {
-    const Fingerprint key = fingerprint(kv.key);
+  void add(const KeyValueView& kv, const Fingerprint& key, bool tombstone, bool compacted) {
     const auto [it, fresh] = keys_[key.high % keys_.size()].try_emplace(key);
     Newest& newest = it->second;
     const bool follows =
@@ -53,38 +54,49 @@ class VersionCheck {
   std::set<std::string> first_names_;  ///< of the keys `with_gap_`
 };
 
-/// Finds the skipped revisions, and passes the records to `versions` unless that is null.
-Result<MissingHistory> scan_history(bolt::Tx& tx, VersionCheck* versions) {
+/// Returns the history before the first record, in which `last` is the compacted revision.
+Result<MissingHistory> compacted_history(bolt::Tx& tx) {
   TRUSS_ASSIGN(const Meta meta, read_meta(tx));
-  const std::int64_t compacted = std::max<std::int64_t>(meta.compacted().value_or(0), 1);
   MissingHistory out;
-  out.last = compacted;
-  TRUSS_TRY(scan_bucket(tx, BucketId::kKey, [&](ByteView key, ByteView value) -> Result<> {
-    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(key));
-    TRUSS_ASSIGN(const KeyValueView kv, decode_key_value(value));
-    if (at.revision.main - 1 > out.last)
-      out.revisions.push_back({out.last + 1, at.revision.main - 1});
-    out.last = std::max(out.last, at.revision.main);
-    // The record of a revision bump is empty.
-    if (versions != nullptr && !value.empty())
-      versions->add(kv, at.tombstone, kv.mod_revision <= compacted);
-    return {};
-  }));
+  out.last = std::max<std::int64_t>(meta.compacted().value_or(0), 1);
   return out;
+}
+
+/// Advances `history` to the revision of the next record, and notes the revisions that it skips.
+void advance(MissingHistory& history, std::int64_t revision) {
+  if (revision - 1 > history.last) history.revisions.push_back({history.last + 1, revision - 1});
+  history.last = std::max(history.last, revision);
 }
 
 }  // namespace
 
 Result<MissingHistory> missing_history(bolt::Tx& tx) {
+  TRUSS_ASSIGN(MissingHistory out, compacted_history(tx));
+  const std::int64_t compacted = out.last;
   VersionCheck versions;
-  TRUSS_ASSIGN(MissingHistory out, scan_history(tx, &versions));
+  const auto prefetch = [&](const Fingerprint& key) { versions.prefetch(key); };
+  TRUSS_TRY(scan_records(tx, prefetch, [&](const ScannedRecord& record) -> Result<> {
+    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(record.key));
+    if (!record.kv) return Unexpected(record.kv.error());
+    advance(out, at.revision.main);
+    // The record of a revision bump is empty.
+    if (!record.value.empty())
+      versions.add(*record.kv, record.name, at.tombstone, record.kv->mod_revision <= compacted);
+    return {};
+  }));
   versions.report(out);
   return out;
 }
 
 Result<std::vector<RevisionRange>> missing_revisions(bolt::Tx& tx) {
-  TRUSS_ASSIGN(MissingHistory missing, scan_history(tx, nullptr));
-  return std::move(missing.revisions);
+  TRUSS_ASSIGN(MissingHistory out, compacted_history(tx));
+  TRUSS_TRY(scan_bucket(tx, BucketId::kKey, [&](ByteView key, ByteView value) -> Result<> {
+    TRUSS_ASSIGN(const DecodedRevision at, decode_revision(key));
+    if (const auto kv = decode_key_value(value); !kv) return Unexpected(kv.error());
+    advance(out, at.revision.main);
+    return {};
+  }));
+  return std::move(out.revisions);
 }
 
 Result<> mark_missing_compacted(bolt::Tx& tx, const MissingHistory& missing) {

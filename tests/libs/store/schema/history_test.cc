@@ -70,6 +70,27 @@ TEST_CASE("all keys with missing versions are counted once, and the first ones a
   CHECK(missing.keys.back() == "9994");
 }
 
+TEST_CASE("both scans name the first undecodable record, wherever it is in a batch") {
+  PosixFileSystem fs;
+  const test_support::TempDir dir;
+  const auto db = bolt::DB::open(fs, dir / "db", {.no_sync = true}).value();
+  auto tx = db->begin_write().value();
+  REQUIRE(create_buckets(tx).has_value());
+  auto keys = tx.bucket(bucket_name(BucketId::kKey)).value().value();
+  constexpr std::int64_t kLast = 70;
+  for (std::int64_t revision = 2; revision <= kLast; ++revision) {
+    const KeyValueView kv{"a", 2, revision, revision - 1, "v", 0};
+    REQUIRE(keys.put(RevisionKey({revision, 0}).view(), encode_key_value(kv).view()).has_value());
+  }
+  for (std::int64_t revision = kLast; revision >= 2; --revision) {
+    const RevisionKey key({revision, 0});
+    REQUIRE(keys.put(key.view(), "\xff").has_value());
+    const std::string message = missing_history(tx).error().message;
+    CHECK(message.starts_with("bucket key, key " + truss::quoted(key.view()) + ": malformed"));
+    CHECK(message == missing_revisions(tx).error().message);
+  }
+}
+
 TEST_CASE("revision keys in a message are shown as revisions, and other keys are unchanged") {
   const std::string raw(RevisionKey({248, 3}).view());
   CHECK(with_revisions("keys from " + truss::quoted(raw) + " below \"a\\\"b\"") ==
