@@ -6,8 +6,8 @@
 #include "truss/bolt/check.h"
 
 #include "session.h"
+#include "truss/bolt/file_check.h"
 #include "truss/bolt/live_check.h"
-#include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/next.h"
@@ -66,14 +66,12 @@ Result<> check_image(Session& session, tool::Console& console, const CheckWanted
   const auto threads =
       static_cast<unsigned>(wanted.threads == 0 ? session.environment.threads : wanted.threads);
   tool::Progress progress(console, session.clock, !session.output.no_progress, "checking", 0);
-  const std::uint64_t faults = bolt::check_state(image.view(), image.meta(), threads, report, {},
-                                                 [&](double done) { progress.update_share(done); });
-  if (faults > 0 || wanted.slot >= 0 || image.live()) return {};
-  // A page of the last commit that never reached the disk can look valid in isolation.
-  // find_sound_root() detects such a page, but only in the newest commit of a file that is not
-  // being written.
-  const auto root = bolt::find_sound_root(session.files, image.path(), threads);
-  if (root && !root->damage.empty()) report(root->damage);
+  const bolt::WalkProgress update = [&](double done) { progress.update_share(done); };
+  if (wanted.slot >= 0 || image.live()) {
+    bolt::check_state(image.view(), image.meta(), threads, report, {}, update);
+  } else {
+    bolt::check_idle_file(session.files, image.view(), image.meta(), threads, report, update);
+  }
   return {};
 }
 

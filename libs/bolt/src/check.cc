@@ -3,6 +3,7 @@
 #include "database.h"
 #include "truss/bolt/freelist_page.h"
 #include "truss/bolt/tree_walk.h"
+#include "used_pages.h"
 
 namespace truss::bolt {
 namespace {
@@ -104,12 +105,18 @@ std::optional<Subtree> find_subtree(const View& view, const Meta& meta, std::uin
 std::uint64_t check_state(const View& view, const Meta& meta, unsigned threads,
                           const FaultReport& report, const FreeTest& live_free,
                           const WalkProgress& progress) {
+  PageSet seen(view.page_limit);
+  return check_and_collect(view, meta, threads, report, live_free, progress, seen);
+}
+
+std::uint64_t check_and_collect(const View& view, const Meta& meta, unsigned threads,
+                                const FaultReport& report, const FreeTest& live_free,
+                                const WalkProgress& progress, PageSet& seen) {
   Audit audit(view, meta, report);
   if (view.page_limit < meta.high_water) {
     audit.fault("bolt " + *view.path + ": file ends at page " + std::to_string(view.page_limit) +
                 ", but the high-water mark is " + std::to_string(meta.high_water));
   }
-  PageSet seen(view.page_limit);
   if (threads > 1 && !walk_tree(view, meta, true, threads, seen, nullptr, progress).empty())
     threads = 1;
   if (threads <= 1) {

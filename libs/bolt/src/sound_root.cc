@@ -11,11 +11,13 @@
 #include "root_difference.h"
 #include "tree_survey.h"
 #include "truss/bolt/check.h"
+#include "truss/bolt/file_check.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/mapping_faults.h"
 #include "truss/common/own_files.h"
 #include "truss/common/space_claims.h"
+#include "used_pages.h"
 
 /// A bolt file has two roots, one in each meta page ("slot"). find_sound_root() returns the newest
 /// usable one. It walks the newest tree with pages_of(), and verifies the last commit with
@@ -172,13 +174,12 @@ Result<SoundRoot> take_older(const Roots& roots, const std::string& path, unsign
   return out;
 }
 
-}  // namespace
-
-Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsigned threads,
-                                  bool populate) {
-  TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, populate));
+/// `walked` holds the pages of the newest tree, or is null if that tree has yet to be walked.
+Result<SoundRoot> choose_root(const Roots& roots, const std::string& path, unsigned threads,
+                              const std::shared_ptr<const PageSet>& walked) {
   const View view = roots.view(roots.newest, path);
-  const auto pages = pages_of(view, roots.newest, threads);
+  const Result<std::shared_ptr<const PageSet>> pages =
+      walked ? walked : pages_of(view, roots.newest, threads);
   const Result<> status =
       pages.and_then([&](const auto& all) { return check_last_commit(roots, view, *all); });
   SoundRoot newest{roots.newest, roots.slot, false, {}, pages.value_or(nullptr)};
@@ -194,6 +195,26 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
   // No rollback is possible. A tree without checksums is still used if it can be walked.
   if (pages && !roots.newest.root_checksum) return newest;
   return Unexpected(status.error());
+}
+
+}  // namespace
+
+Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsigned threads,
+                                  bool populate) {
+  TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, populate));
+  return choose_root(roots, path, threads, nullptr);
+}
+
+void check_idle_file(FileSystem& fs, const View& view, const Meta& meta, unsigned threads,
+                     const FaultReport& report, const WalkProgress& progress) {
+  const auto used = std::make_shared<PageSet>(view.page_limit);
+  if (check_and_collect(view, meta, threads, report, {}, progress, *used) > 0) return;
+  const auto roots = open_roots(fs, *view.path, {}, /*populate=*/false);
+  if (!roots) return;
+  const bool is_newest_tree = meta.freelist == kNoFreelist && meta.txid == roots->newest.txid &&
+                              meta.root == roots->newest.root;
+  const auto root = choose_root(*roots, *view.path, threads, is_newest_tree ? used : nullptr);
+  if (root && !root->damage.empty()) report(root->damage);
 }
 
 Result<SoundRoot> survey_file(FileSystem& fs, const std::string& path, ByteView bucket,
