@@ -8,7 +8,9 @@ namespace truss {
 
 Result<> copy_file(FileSystem& fs, const std::string& from, File& to, ZeroChunks zeros) {
   TRUSS_ASSIGN(const auto source, fs.open(from, {}));
-  std::string chunk(std::size_t{1} << 20, '\0');
+  // A chunk stays in the CPU's cache between the read and the write. For larger writes, Linux also
+  // allocates large blocks of memory, which a virtual machine may have to fetch from its host.
+  std::string chunk(std::size_t{256} << 10, '\0');
   for (std::uint64_t at = 0;;) {
     TRUSS_ASSIGN(const std::size_t got, source->pread(chunk, at));
     if (got == 0) return zeros == ZeroChunks::kWrite ? Result<>() : to.truncate(at);
