@@ -27,6 +27,29 @@ bool is_plain_text(ByteView bytes) {
   }
 }
 
+/// Appends `"NAME":` for the name `stem` + `suffix`, after a comma unless it is the `first` one.
+/// Most names are short and consist of letters, which no style escapes, so they take one append.
+void append_name(std::string& out, bool first, ByteView stem, ByteView suffix, JsonStyle style) {
+  constexpr std::size_t kMaxShortName = 32;
+  const auto is_letter = [](char c) { return (c | 0x20) >= 'a' && (c | 0x20) <= 'z'; };
+  char text[kMaxShortName + 4] = {',', '"'};
+  char* end = text + 2;
+  bool plain = stem.size() + suffix.size() <= kMaxShortName;
+  for (const ByteView part : {stem, suffix}) {
+    for (std::size_t i = 0; plain && i < part.size(); ++i) plain = is_letter(*end++ = part[i]);
+  }
+  if (plain) {
+    *end++ = '"';
+    *end++ = ':';
+    const char* const begin = first ? text + 1 : text;
+    out.append(begin, static_cast<std::size_t>(end - begin));
+    return;
+  }
+  if (!first) out += ',';
+  append_json_string(out, std::string(stem).append(suffix), style);
+  out += ':';
+}
+
 }  // namespace
 
 void JsonWriter::separate() {
@@ -48,9 +71,7 @@ JsonWriter& JsonWriter::close(char c) {
 }
 
 JsonWriter& JsonWriter::key(ByteView name) {
-  separate();
-  append_json_string(out_, name, style_);
-  out_ += ':';
+  append_name(out_, first_, name, {}, style_);
   first_ = true;
   return *this;
 }
@@ -76,11 +97,12 @@ JsonWriter& JsonWriter::value(double number) {
 }
 
 JsonWriter& JsonWriter::bytes(ByteView name, ByteView bytes) {
-  key(name).separate();
+  append_name(out_, first_, name, {}, style_);
   out_ += '"';
   out_ += base64_encode(bytes);  // No style escapes a character of Base64.
   out_ += '"';
-  key(std::string(name) + "Text");
+  append_name(out_, false, name, "Text", style_);
+  first_ = true;
   return is_plain_text(bytes) ? value(bytes) : value(printable(bytes));
 }
 

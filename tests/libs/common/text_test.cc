@@ -119,3 +119,17 @@ TEST_CASE("text: percent-decoding keeps malformed escapes") {
   CHECK(percent_decode("%zz%e9+") == "%zz\xe9+");
   CHECK(percent_decode("a+b%2B", true) == "a b+");
 }
+
+TEST_CASE("a JSON name is escaped like a value, whatever its length and its bytes") {
+  for (std::size_t length = 0; length < 40; ++length) {
+    for (int byte = 0; byte < 256; ++byte) {
+      const std::string name = std::string(length, 'a') + static_cast<char>(byte);
+      std::string expected = "{";
+      append_json_string(expected, name, JsonStyle::kGo);
+      expected += R"(:"",)";
+      append_json_string(expected, name + "Text", JsonStyle::kGo);
+      expected += R"(:""})";
+      REQUIRE(json_object([&](JsonWriter& out) { out.bytes(name, ""); }) == expected);
+    }
+  }
+}

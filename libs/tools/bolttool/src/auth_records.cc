@@ -99,8 +99,10 @@ bool write_auth(tool::JsonWriter& json, ByteView bucket, const bolt::KeyValue& k
 }
 
 bool holds_password(const bolt::KeyValue& kv) {
+  constexpr ByteView kHashPrefix = "$2";
+  if (kv.value.find(kHashPrefix) == ByteView::npos) return false;  // Most values need no decoding.
   const auto user = decode_user(kv);
-  return user && user->password.starts_with("$2");
+  return user && user->password.starts_with(kHashPrefix);
 }
 
 }  // namespace truss::bolttool

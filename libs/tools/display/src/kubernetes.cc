@@ -126,7 +126,10 @@ bool is_identifier(ByteView text) {
 /// Matches `PREFIX/secrets/NAMESPACE/NAME`, because --etcd-prefix can be anything.
 bool is_secret_key(ByteView key) {
   if (key.starts_with("/registry/secrets/")) return true;
-  for (int i = 0; i < 2; ++i) key = key.substr(0, contains(key, "/") ? key.rfind('/') : 0);
+  for (int i = 0; i < 2; ++i) {
+    const std::size_t slash = key.rfind('/');
+    key = key.substr(0, slash == ByteView::npos ? 0 : slash);
+  }
   return key.ends_with("/secrets");
 }
 
@@ -146,6 +149,12 @@ StoredValue identify_encrypted(ByteView rest) {
   return out;
 }
 
+bool may_be_json_object(ByteView value) {
+  // A search for the rare `V` rules out most other values before memmem() has built its table.
+  return trim_space(value).starts_with('{') && value.find('V') != ByteView::npos &&
+         contains(value, "\"apiVersion\"");
+}
+
 StoredValue identify_object(ByteView value) {
   if (value.starts_with(kProtobufPrefix)) {
     const Node envelope = decode_message(value.substr(kProtobufPrefix.size()),
@@ -159,7 +168,7 @@ StoredValue identify_object(ByteView value) {
   }
   if (value.starts_with(kCborPrefix))
     return {.encoding = StoredValue::Encoding::kCbor, .header = parse_cbor_object(value)};
-  if (!trim_space(value).starts_with('{') || !contains(value, "\"apiVersion\"")) return {};
+  if (!may_be_json_object(value)) return {};
   return {.encoding = StoredValue::Encoding::kJson, .header = parse_json_object(value)};
 }
 
@@ -177,7 +186,16 @@ bool is_well_formed(const StoredValue& stored) {
   return true;
 }
 
+bool has_kubernetes_prefix(ByteView value) {
+  return is_encrypted(value) || is_framed(value) || value.starts_with(kProtobufPrefix) ||
+         value.starts_with(kCborPrefix);
+}
+
 }  // namespace
+
+bool may_be_object(ByteView value) {
+  return has_kubernetes_prefix(value) || may_be_json_object(value);
+}
 
 bool is_encrypted(ByteView value) { return value.starts_with(kEncryptedPrefix); }
 
@@ -284,12 +302,8 @@ DecodedObject decode_object(const StoredValue& stored, ByteView value,
 std::optional<ObjectMetadata> object_metadata(ByteView value) {
   const StoredValue stored = identify({}, value);
   const Node& metadata = stored.header["metadata"];
-  if (!metadata.exists()) {
-    const bool stored_by_kubernetes = is_encrypted(value) || is_framed(value) ||
-                                      value.starts_with(kProtobufPrefix) ||
-                                      value.starts_with(kCborPrefix);
-    return stored_by_kubernetes ? std::optional(ObjectMetadata()) : std::nullopt;
-  }
+  if (!metadata.exists())
+    return has_kubernetes_prefix(value) ? std::optional(ObjectMetadata()) : std::nullopt;
   ObjectMetadata out{.readable = true,
                      .api_version = stored.header["apiVersion"].text,
                      .kind = stored.header["kind"].text,

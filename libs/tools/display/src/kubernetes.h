@@ -26,6 +26,9 @@ enum class SecretSearch : bool { kNo, kYes };
 /// Returns kOther for a value that is malformed or does not come from Kubernetes.
 StoredValue identify(ByteView key, ByteView value, SecretSearch search = SecretSearch::kYes);
 
+/// Returns false if the value is certainly kOther, which is much cheaper than identify().
+bool may_be_object(ByteView value);
+
 /// Returns whether bytes that were not decoded seem to contain a Secret.
 bool may_contain_secret(ByteView bytes);
 

@@ -183,7 +183,7 @@ std::string ValueDisplay::changes_text(ByteView key, std::optional<ByteView> bef
 }
 
 void ValueDisplay::write_decoded(JsonWriter& json, ByteView key, ByteView value) const {
-  if (is_redacted(*this)) return;
+  if (is_redacted(*this) || (!objects && !may_be_object(value))) return;
   const StoredValue stored = identify(key, value, SecretSearch::kNo);
   if (stored.encoding != Encoding::kOther) write_node(json.key("kubernetes"), summarize(stored));
   if (objects) write_node(json.key("object"), all_fields(*this, stored, value));
