@@ -116,6 +116,7 @@ def directory_jobs(data, state):
             Job("walctl reset-members", f"walctl reset-members new/{state} --initial-cluster a=http://127.0.0.1:1", both, hashes=replay),
             Job("snapctl cut", f"snapctl cut {state} new/a.snap", both, result=CONTENT, hashes=replay),
             Job("snapctl status", f"snapctl status -o json {state}", both, result=STATUS, hashes=replay),
+            Job("snapctl verify", f"snapctl verify {state}", both),
             Job("snapctl get 1 key", f"snapctl get {state} {data.one_key}", both, result="cksum <out", hashes=replay),
             Job("snapctl restore", f"snapctl restore {state} --data-dir new/d", both, hashes=replay)]
     if state == "stopped":
