@@ -137,6 +137,22 @@ def test_a_refresh_keeps_the_query_and_dates_the_state_from_its_request(lab, ope
     wait_for(lambda: age(tab) >= 60, "the age of the request")
 
 
+def test_a_steady_delay_does_not_show_the_banner_between_refreshes(lab, open_page):
+    tab = open_page(lab.member(TRUSS, "--enable-ui"))
+    tab.evaluate("""const send = fetch;
+                    window.clock = Date.now();
+                    Date.now = () => clock;
+                    window.fetch = (url, options) => {  // The first response takes 7 seconds, and no other arrives.
+                        window.fetch = () => new Promise(() => window.stalled = true);
+                        clock += 7000;
+                        return send(url, options);
+                    }""")
+    refresh_until(tab, lambda: tab.evaluate("window.stalled"), "the next refresh")
+    is_old_after_an_interval = "clock += 10_000; showAge(); document.body.classList.contains('old')"
+    assert not tab.evaluate(is_old_after_an_interval)
+    assert tab.evaluate(is_old_after_an_interval)
+
+
 def test_a_rejected_login_does_not_look_like_an_outage(lab, browser):
     member = lab.member(TRUSS, "--enable-ui")
     member.enable_auth("old")
@@ -177,8 +193,8 @@ def test_load_is_attributed_to_the_parent_of_many_light_prefixes(lab, open_page)
             return tab.each("section:has(.usage) + section .period ~ tr", "[e.cells[0].innerText, e.cells[2].innerText]")
         # The heaviest sessions fill the remaining rows.
         requests = {name: int(count) for name, count in hour() if count != "-"}
-        assert requests["/sessions/"] > 570 and next(iter(requests)).startswith("/sessions/")
-        assert re.search(r" (5[789]\d|600) .* /sessions/\n", top(member, flags=["--period=hour"]).out)
+        assert requests["/sessions/ (other keys)"] > 570 and next(iter(requests)).startswith("/sessions/")
+        assert re.search(r" (5[789]\d|600) .* /sessions/ \(other keys\)\n", top(member, flags=["--period=hour"]).out)
         put(f"/{uuid.uuid4()}/state" for _ in range(600))  # These keys have no common parent.
     refresh_until(tab, lambda: any(name.startswith("(not listed") and re.fullmatch(r"[56]\d\d", count) for name, count in hour()[:2]),
                   "the load that is not listed")

@@ -115,6 +115,15 @@ TEST_CASE("prefixes are added up under their parent only if they have no place")
   CHECK(four[3].prefix == "/r/0/");
 }
 
+TEST_CASE("a row says so if other rows have some of the keys of its prefix") {
+  const std::vector<truss::top::Prefix> prefixes = {
+      {"/r/hot/", {.load = 4}}, {"/r/", {.load = 3}}, {"/web/", {.load = 2}}, {"", {.load = 1}}};
+  std::vector<std::string> names;
+  for (const auto& row : truss::top::usage_rows(prefixes, {.load = 10}, 4))
+    names.push_back(row.name);
+  CHECK(names == std::vector<std::string>{"/r/hot/", "/r/ (other keys)", "/web/", "(no prefix)"});
+}
+
 TEST_CASE("a report survives JSON, and its text is inert afterwards") {
   const std::string json = truss::top::to_json(report_of(truss::ui::testing::troubled()));
   CHECK(truss::top::to_json(truss::top::parse_report(json).value()) == json);

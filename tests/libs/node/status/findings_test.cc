@@ -74,9 +74,32 @@ TEST_CASE_FIXTURE(CalmCluster,
                   "the leadership moves away from a link that is too slow for the survey") {
   set_link(0, 1, 1.7);
   set_link(0, 2, 1.7);
-  now.members[1].status = now.members[2].status = {.state = "not_responding"};
-  now.members[1].round_trips.clear();
+  set_link(1, 0, 1.7);
+  now.members[0].self = false;
+  now.members[1].self = true;
+  now.members[0].status = {.state = "not_responding"};
+  now.members[0].round_trips.clear();
+  set_link(2, 0, 1.7);
   CHECK(commands().at(0).ends_with(" move-leader 91bc3c398fb3c146"));
+}
+
+TEST_CASE_FIXTURE(CalmCluster, "the leadership never moves to a member that does not respond") {
+  set_link(0, 1, 1.7);
+  set_link(0, 2, 1.7);
+  now.members[1].status = {.state = "not_responding"};
+  for (const std::string& command : commands())
+    CHECK_FALSE(command.ends_with(" move-leader 91bc3c398fb3c146"));
+}
+
+TEST_CASE_FIXTURE(CalmCluster, "a probe that is too fast to explain a missed survey is ignored") {
+  set_link(0, 1, 0.3);
+  now.members[1].status = {.state = "not_responding"};
+  CHECK(only_finding().what == "Members that do not respond: s2");
+}
+
+TEST_CASE_FIXTURE(CalmCluster, "a very slow link is a possible cause of a missed survey") {
+  now.members[1].status = {.state = "not_responding"};
+  CHECK(only_finding().why.find("very slow network link") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(CalmCluster, "another member without a leader is a finding") {

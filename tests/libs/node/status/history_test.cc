@@ -56,7 +56,7 @@ TEST_CASE("writes replayed from the WAL at startup do not count as load") {
   CHECK(history.points().front().writes == doctest::Approx(5));
 }
 
-TEST_CASE("the round trip is that of the latest probe") {
+TEST_CASE("the round trip is the shorter of the two latest probes") {
   const raft::NodeId peer(2);
   DurationCounts counts;
   RoundTrips round_trips;
@@ -71,6 +71,7 @@ TEST_CASE("the round trip is that of the latest probe") {
   };
   CHECK_FALSE(after_probe(2s).has_value());  // This probe waited for the peer to start.
   for (int i = 0; i < 100; ++i) after_probe(1ms);
+  CHECK(after_probe(2s).value() == doctest::Approx(0.001));  // The peer may have been paused.
   CHECK(after_probe(600ms).value() == doctest::Approx(0.6));
   CHECK(after_probe(1ms).value() == doctest::Approx(0.001));
   CHECK_FALSE(round_trips.latest(peer, now + RoundTrips::kMaxAge).has_value());

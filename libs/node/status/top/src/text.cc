@@ -11,9 +11,17 @@
 namespace truss::top {
 namespace {
 
-std::string row_name(const Client& client) { return client_text(client.identity); }
-std::string row_name(const Prefix& prefix) {
-  return prefix.prefix.empty() ? "(no prefix)" : prefix.prefix;
+std::string row_name(const Client& client, const std::vector<Client>& /*all*/) {
+  return client_text(client.identity);
+}
+
+/// A row is not the total of its prefix if some of the keys have another row.
+std::string row_name(const Prefix& prefix, const std::vector<Prefix>& all) {
+  if (prefix.prefix.empty()) return "(no prefix)";
+  const bool is_remainder = std::ranges::any_of(all, [&](const Prefix& other) {
+    return other.prefix != prefix.prefix && other.prefix.starts_with(prefix.prefix);
+  });
+  return is_remainder ? prefix.prefix + " (other keys)" : prefix.prefix;
 }
 
 template <class Entry>
@@ -22,7 +30,7 @@ std::vector<UsageRow> rows_and_rest(const std::vector<Entry>& entries, const Usa
   std::vector<UsageRow> rows;
   Usage rest = total;
   for (std::size_t i = 0; i < std::min(entries.size(), most); ++i) {
-    rows.push_back({row_name(entries[i]), entries[i].usage});
+    rows.push_back({row_name(entries[i], entries), entries[i].usage});
     for (const UsageField& field : kUsageFields)
       rest.*field.value -= std::min(rest.*field.value, entries[i].usage.*field.value);
   }

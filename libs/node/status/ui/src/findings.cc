@@ -98,7 +98,8 @@ void add_silent_members(const Overview& now, std::vector<Finding>& out) {
   out.push_back({kDanger,
                  "Members that do not respond: " + members,
                  "Their connections are still open, but the latest request for their status failed "
-                 "or timed out.",
+                 "or timed out. A suspended process, an overloaded machine or a very slow network "
+                 "link can cause this.",
                  "Check whether their processes are suspended or overloaded, and check the network "
                  "to their peer URLs.",
                  {status_command(now)}});

@@ -3,9 +3,18 @@
 #include <algorithm>
 #include <cmath>
 
+#include "survey.h"
 #include "units.h"
 
 namespace truss::ui {
+namespace {
+
+bool explains_missed_survey(double round_trip_seconds) {
+  constexpr int kRoundTrips = 3;  // for TCP, TLS and the request
+  return std::chrono::duration<double>(kRoundTrips * round_trip_seconds) >= kReportTimeout;
+}
+
+}  // namespace
 
 std::string display_name(const Member& member) {
   constexpr std::size_t kMaxBytes = 48;
@@ -42,16 +51,16 @@ bool is_slow_round_trip(const Overview& now, double seconds) {
          std::max(kSlowSeconds, std::chrono::duration<double>(now.heartbeat_interval).count());
 }
 
-std::optional<double> round_trip(const Overview& now, const Member& from, const Member& to) {
+std::optional<double> round_trip(const Member& from, const Member& to) {
   const auto found = from.round_trips.find(to.id);
   if (found == from.round_trips.end() || !responds(from) || !to.connected) return std::nullopt;
-  if (!responds(to) && !is_slow_round_trip(now, found->second)) return std::nullopt;
+  if (!responds(to) && !explains_missed_survey(found->second)) return std::nullopt;
   return found->second;
 }
 
 std::optional<double> local_round_trip(const Overview& now, const Member& to) {
   const auto self = std::ranges::find(now.members, true, &Member::self);
-  return self == now.members.end() ? std::nullopt : round_trip(now, *self, to);
+  return self == now.members.end() ? std::nullopt : round_trip(*self, to);
 }
 
 }  // namespace truss::ui

@@ -27,9 +27,9 @@ std::optional<double> quota_use(const Member& member);
 std::string quota_use_text(double use);
 
 bool is_slow_round_trip(const Overview& now, double seconds);
-/// Returns the round-trip time of the latest probe that `from` sent to `to`, in seconds. If `to`
-/// does not respond, a slow probe can be the reason and counts, but a fast one is out of date.
-std::optional<double> round_trip(const Overview& now, const Member& from, const Member& to);
+/// Returns the round-trip time from `from` to `to`, in seconds. If `to` does not respond, only a
+/// time that is long enough to be the reason counts. A shorter one is out of date.
+std::optional<double> round_trip(const Member& from, const Member& to);
 /// Returns the round-trip time from the local member to `to`, in seconds.
 std::optional<double> local_round_trip(const Overview& now, const Member& to);
 

@@ -21,14 +21,14 @@ struct Link {
 
 Link link_between(const Overview& now, const Member& first, const Member& second) {
   const std::optional<double> seconds =
-      std::max({round_trip(now, first, second), round_trip(now, second, first)});
+      std::max({round_trip(first, second), round_trip(second, first)});
   return {&first, &second, seconds, seconds && is_slow_round_trip(now, *seconds)};
 }
 
-/// Whether the member responds to the survey or to probes, which wait longer than the survey does.
+/// Whether the member responds to the survey, or has a link that may be too slow for the survey.
 bool is_running(const Overview& now, const Member& member) {
   return responds(member) || std::ranges::any_of(now.members, [&](const Member& other) {
-           return round_trip(now, other, member).has_value();
+           return round_trip(other, member).has_value();
          });
 }
 
@@ -66,12 +66,12 @@ bool needs_slow_link_for_quorum(const Overview& now, const Member& member) {
 }
 
 /// Returns the healthy voter with the most fast links among those that need no slow link for a
-/// quorum, or null if there is none.
+/// quorum, or null if there is none. It must have responded to the survey, because it may have
+/// stopped since its latest probe.
 const Member* better_leader(const Overview& now) {
   const Member* best = nullptr;
   for (const Member& m : now.members) {
-    if (m.learner || !is_running(now, m) || !m.status.faults.empty() ||
-        needs_slow_link_for_quorum(now, m))
+    if (m.learner || !responds(m) || !m.status.faults.empty() || needs_slow_link_for_quorum(now, m))
       continue;
     if (best == nullptr || voter_links(now, m).fast > voter_links(now, *best).fast) best = &m;
   }
@@ -90,7 +90,7 @@ void add_slow_links(const Overview& now, std::vector<Finding>& out) {
   if (slow.empty()) return;
   Finding found{Finding::Severity::kNotice,
                 "Slow network links: " + slow,
-                "These are the round-trip times of the latest probes.",
+                "The round trips of the two latest probes took at least this long.",
                 "Check the network and the CPU load of these members. If the delay is normal, set "
                 "--heartbeat-interval to 1.5 times the "
                 "round-trip time, and --election-timeout to 10 times the heartbeat interval.",

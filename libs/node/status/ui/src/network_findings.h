@@ -6,7 +6,7 @@
 #include "truss/ui/overview.h"
 
 /// Checks the links between all pairs of running members. The round-trip time of a link is the
-/// longer one of the latest probes that its two members have sent to each other.
+/// longer one of the times that its two members report (see RoundTrips).
 namespace truss::ui {
 
 /// Appends one finding if any link is slow.

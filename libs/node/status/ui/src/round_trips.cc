@@ -1,5 +1,6 @@
 #include "round_trips.h"
 
+#include <algorithm>
 #include <numeric>
 
 namespace truss::ui {
@@ -9,11 +10,12 @@ void RoundTrips::observe(MonoTime now, const std::vector<cluster::PeerMetrics>& 
   for (const cluster::PeerMetrics& peer : peers) {
     const DurationCounts::Sample& all = peer.round_trips;
     const Probes before = peers_[peer.peer];
-    Probes after{std::reduce(all.counts.begin(), all.counts.end()), all.sum_seconds, {}, now};
-    // The first probes also wait for the peer to start, so they do not measure the link.
-    if (before.count > 0 && after.count > before.count) {
+    Probes after{std::reduce(all.counts.begin(), all.counts.end()), all.sum_seconds, 0, {}, now};
+    if (after.count > before.count) {
       after.latest_seconds = (after.sum_seconds - before.sum_seconds) /
                              static_cast<double>(after.count - before.count);
+      if (before.count > 0)
+        after.confirmed_seconds = std::min(before.latest_seconds, after.latest_seconds);
     }
     next[peer.peer] = after.count == before.count ? before : after;
   }
@@ -23,7 +25,7 @@ void RoundTrips::observe(MonoTime now, const std::vector<cluster::PeerMetrics>& 
 std::optional<double> RoundTrips::latest(raft::NodeId peer, MonoTime now) const {
   const auto found = peers_.find(peer);
   if (found == peers_.end() || now - found->second.seen > kMaxAge) return std::nullopt;
-  return found->second.latest_seconds;
+  return found->second.confirmed_seconds;
 }
 
 }  // namespace truss::ui

@@ -10,9 +10,10 @@
 
 namespace truss::ui {
 
-/// Derives the round-trip time of each peer's latest probe from the transport's cumulative
+/// Derives the round-trip time of each peer's link from the transport's cumulative
 /// counters. The transport probes a peer every four seconds, on two connections at the same time.
-/// The result is the mean of the probes that ended between two observations.
+/// The probes that end between two observations count as one, with their mean. The result is the
+/// shorter of the two latest probes, because one probe can wait for a peer to start or to resume.
 class RoundTrips {
  public:
   /// An older probe says nothing about the link, because the later ones have failed.
@@ -27,8 +28,9 @@ class RoundTrips {
   struct Probes {
     std::uint64_t count = 0;
     double sum_seconds = 0;
-    std::optional<double> latest_seconds{};
-    MonoTime seen{};  ///< when `count` last grew
+    double latest_seconds = 0;
+    std::optional<double> confirmed_seconds{};  ///< the shorter of the two latest probes
+    MonoTime seen{};                            ///< when `count` last grew
   };
 
   std::map<raft::NodeId, Probes> peers_;

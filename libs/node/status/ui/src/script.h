@@ -14,6 +14,8 @@ const elsewhere = " Try the page of another member.";
 let title = document.title, failure = "", busy = false;
 // A state dates from its request, because the response can be delayed.
 let updated = Date.now() - performance.now() + (performance.getEntriesByType("navigation")[0]?.requestStart ?? 0);
+// On a slow connection, the next state is expected to arrive as late as the latest one did.
+let delayMs = Date.now() - updated;
 
 const keyOf = node => node.nodeName + " " + node.dataset?.key;
 
@@ -46,7 +48,7 @@ function ageText(seconds) {
 }
 
 function showAge() {
-  const age = Date.now() - updated, old = failure !== "" || age > oldAfterMs;
+  const age = Date.now() - updated, old = failure !== "" || age > oldAfterMs + Math.min(delayMs, intervalMs);
   document.body.classList.toggle("old", old);
   document.title = (old ? "Out of date: " : "") + title;
   document.getElementById("age").textContent = ageText(age / 1000);
@@ -63,7 +65,7 @@ async function refresh() {
     const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
     if (response.ok && fresh.getElementById("state")) {
       for (const part of ["style", "#state"]) update(document.querySelector(part), fresh.querySelector(part));
-      [title, updated, failure] = [fresh.title, requested, ""];
+      [title, updated, delayMs, failure] = [fresh.title, requested, Date.now() - requested, ""];
     } else if (response.status === 401 || response.status === 403) {
       failure = "Access was denied. Reload the page to log in.";
     } else {

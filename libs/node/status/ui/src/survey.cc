@@ -15,7 +15,6 @@
 namespace truss::ui {
 namespace {
 
-constexpr Duration kReportTimeout = std::chrono::milliseconds(1500);  // for all peer URLs together
 constexpr Duration kFollowUpTimeout = std::chrono::seconds(1);
 constexpr Duration kScrapeRetry = std::chrono::minutes(1);
 

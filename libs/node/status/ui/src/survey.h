@@ -15,6 +15,8 @@ namespace truss::ui {
 
 /// The route of the peer port that returns a top::MemberReport.
 inline constexpr std::string_view kMemberReportPath = "/members/report";
+/// How long a survey waits for a report, for all peer URLs of a member together.
+inline constexpr Duration kReportTimeout = std::chrono::milliseconds(1500);
 
 /// Asks the other members about themselves. An etcd member has no report, so the survey makes one
 /// from its /version and, if its client port allows it, its /metrics.
