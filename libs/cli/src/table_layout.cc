@@ -12,6 +12,8 @@ using Widths = std::vector<std::size_t>;
 
 /// Cells up to this width never wrap, which keeps numbers, IDs and timestamps in one piece.
 constexpr std::size_t kUnbrokenWidth = 24;
+/// A wider cell overflows its column, so that one huge value does not make every row huge.
+constexpr std::size_t kWidestColumn = 1000;
 
 bool starts_character(char c) { return (static_cast<unsigned char>(c) & 0xC0) != 0x80; }
 
@@ -60,7 +62,8 @@ std::string row_text(const TableText& table, std::size_t row, const Widths& widt
     if (table.boxed) out += "| ";
     for (std::size_t i = 0; i < widths.size(); ++i) {
       const std::string text = line < cells[i].size() ? cells[i][line] : "";
-      const std::string padding(widths[i] - std::min(widths[i], width_of(text)), ' ');
+      const std::size_t padded = std::min(widths[i], kWidestColumn);
+      const std::string padding(padded - std::min(padded, width_of(text)), ' ');
       out += table.right_aligned[i] ? padding + text : text + padding;
       out += table.boxed ? " | " : "  ";
     }
@@ -72,7 +75,8 @@ std::string row_text(const TableText& table, std::size_t row, const Widths& widt
 
 std::string grid_text(const TableText& table, const Widths& widths) {
   std::string rule;
-  for (const std::size_t width : widths) rule += "+" + std::string(width + 2, '-');
+  for (const std::size_t width : widths)
+    rule += "+" + std::string(std::min(width, kWidestColumn) + 2, '-');
   rule = table.boxed ? rule + "+\n" : "";
   // A long table comes in batches. Only the first has the titles, and only the last closes the box.
   std::string out = table.first ? rule + row_text(table, 0, widths) + rule : "";

@@ -44,6 +44,18 @@ TEST_CASE("report: a table as text, box and JSON") {
         "\n");
 }
 
+TEST_CASE("report: one huge cell stays on one line, and does not make the other rows huge") {
+  const std::string huge(100'000, 'x');
+  Table table({{"VALUE", "value"}, {"OK", "ok"}});
+  table.add({Bytes{huge}, true});
+  for (int row = 0; row < 10; ++row) table.add({Bytes{"small"}, true});
+  for (const Format format : {Format::kText, Format::kTable}) {
+    const std::string text = table.render(format);
+    CHECK(text.find(huge) != std::string::npos);
+    CHECK(text.size() < 2 * huge.size());
+  }
+}
+
 TEST_CASE("report: a record as text, box and JSON") {
   Record record;
   record.add("hash", "hash", std::uint64_t{0xffffffffffffffff}).add("size", "totalSize", 0.5);
