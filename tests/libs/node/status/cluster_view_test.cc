@@ -122,6 +122,8 @@ TEST_CASE("a row says so if other rows have some of the keys of its prefix") {
   for (const auto& row : truss::top::usage_rows(prefixes, {.load = 10}, 4))
     names.push_back(row.name);
   CHECK(names == std::vector<std::string>{"/r/hot/", "/r/ (other keys)", "/web/", "(no prefix)"});
+  const std::vector<truss::top::Prefix> flat = {{"/app", {.load = 2}}, {"/apple/", {.load = 1}}};
+  CHECK(truss::top::usage_rows(flat, {.load = 3}, 4).front().name == "/app");
 }
 
 TEST_CASE("a report survives JSON, and its text is inert afterwards") {

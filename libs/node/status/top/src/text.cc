@@ -15,9 +15,10 @@ std::string row_name(const Client& client, const std::vector<Client>& /*all*/) {
   return client_text(client.identity);
 }
 
-/// A row is not the total of its prefix if some of the keys have another row.
+/// A row is not the total of its directory if some of the directory's keys have another row.
 std::string row_name(const Prefix& prefix, const std::vector<Prefix>& all) {
   if (prefix.prefix.empty()) return "(no prefix)";
+  if (!prefix.prefix.ends_with('/') && !prefix.prefix.ends_with(':')) return prefix.prefix;
   const bool is_remainder = std::ranges::any_of(all, [&](const Prefix& other) {
     return other.prefix != prefix.prefix && other.prefix.starts_with(prefix.prefix);
   });

@@ -101,7 +101,8 @@ void add_silent_members(const Overview& now, std::vector<Finding>& out) {
                  "or timed out. A suspended process, an overloaded machine or a very slow network "
                  "link can cause this.",
                  "Check whether their processes are suspended or overloaded, and check the network "
-                 "to their peer URLs.",
+                 "to their peer URLs. Also open another member's page, because the link of this "
+                 "member may be the slow one.",
                  {status_command(now)}});
 }
 
