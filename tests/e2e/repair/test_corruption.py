@@ -26,6 +26,12 @@ def edit(file, change, start=0):
     file.write_bytes(data[:start] + change(data[start:]))
 
 
+def with_windows_line_ends(data):
+    """A shift by a multiple of eight bytes would leave some records readable by chance, so such a line gets a second CR."""
+    first, *lines = data.split(b"\n")
+    return first + b"".join((b"\r\r\n" if number > 0 and number % 7 == 0 else b"\r\n") + line for number, line in enumerate(lines)) + b"\r"
+
+
 def swap_segments(d, _):
     first, second = d.segments[3:5]
     aside = first.rename(d.path / "aside")
@@ -83,7 +89,7 @@ COPYING_CASES = {
     "empty-newest-segment": Case("segmented", lambda d, _: d.wal.write_bytes(b""), "UNKNOWN", "header of the last WAL segment is missing"),
     "bytes-inserted-in-wal": Case("full", lambda d, _: edit(d.wal, lambda rest: b"xyz" + rest, d.offset_of(60) + 40), "UNKNOWN", "no crash explains"),
     # The metadata record is spared, because its random IDs contain a newline only by chance.
-    "wal-copied-as-text": Case("full", lambda d, _: edit(d.wal, lambda rest: re.sub(rb"\r*\n", b"\r\n", rest) + b"\r", d.offset_of(1)), "COVERED"),
+    "wal-copied-as-text": Case("full", lambda d, _: edit(d.wal, with_windows_line_ends, d.offset_of(1)), "COVERED"),
     "swapped-segments": Case("segmented", swap_segments, "SAFE-TRIM"),
     "truncated-db-purged": Case("purged", lambda d, _: os.truncate(d.db, d.db.stat().st_size // 2), "UNKNOWN", CORRUPT),
     "only-meta-pages-purged": Case("purged", lambda d, _: os.truncate(d.db, 2 * PAGE), "UNKNOWN", CORRUPT, keys=None),
