@@ -9,7 +9,7 @@ import threading
 import time
 from pathlib import Path
 
-MOST_RUNS = 5
+MOST_RUNS = 3
 ENOUGH_CPU_SECONDS = 0.5
 
 

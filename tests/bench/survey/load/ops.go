@@ -37,7 +37,7 @@ var ops = map[string]func() op{
 		return nil
 	}),
 	"churn":   once(func() any { write(*keys/10, *versions); return nil }),
-	"trickle": once(func() any { write(min(200, *keys), *versions+1); return nil }),
+	"trickle": once(func() any { write(min(200, *keys, 1_000_000 / *size), *versions+1); return nil }),
 	"enable auth": once(func() any {
 		for _, name := range []string{"root", "app"} {
 			must(client.UserAdd(ctx, name, password))
