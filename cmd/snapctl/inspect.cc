@@ -260,15 +260,24 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
                          tool::command_line({"boltctl", "check", path})};
 }
 
-/// Returns why the other commands reject the stopped member's directory `dir` although its database
-/// is sound by itself, or an empty string. A missing WAL is no fault of the files that exist.
-Result<std::string> fault_against_wal(FileSystem& fs, const std::string& dir, bool has_checksums) {
+struct WalFinding {
+  /// Why the other commands reject the directory although its database is sound by itself.
+  std::string fault{};
+  std::uint64_t later_entries = 0;  ///< those that they apply to the database
+};
+
+/// Checks the stopped member's directory `dir`. A missing WAL is no fault of the files that exist.
+Result<WalFinding> check_against_wal(FileSystem& fs, const std::string& dir, bool has_checksums) {
   using enum waltool::Depth;
   // Without page checksums, only the WAL can reveal a changed value.
   const auto tail = waltool::read_tail(fs, dir, "", has_checksums ? kFiles : kDatabase);
-  if (tail) return tail->plan.problem;
-  if (tail.error().code == Code::kNotFound) return std::string();
-  if (tail.error().code == Code::kCorruption) return tail.error().message;
+  if (tail) {
+    const auto& plan = tail->plan;
+    return WalFinding{plan.problem,
+                      std::max(plan.last, plan.applied).value() - plan.applied.value()};
+  }
+  if (tail.error().code == Code::kNotFound) return WalFinding();
+  if (tail.error().code == Code::kCorruption) return WalFinding{tail.error().message};
   return Unexpected(tail.error());
 }
 
@@ -306,14 +315,17 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
                "to "
                "check the records too, run `snapctl save - | snapctl verify -` on another host\n");
   std::string next;
+  std::uint64_t later_entries = 0;
   // A salvage neither removes a key without its lease nor fills a gap in an intact file.
   using enum schema::FaultKind;
   const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;
   if (found->faults == 0 && !found->running && names_data_dir(session, args.file)) {
-    const auto fault = fault_against_wal(session.files, args.file, found->page_checksums);
-    if (!fault) return report(console, fault.error());
-    if (!fault->empty()) {
-      faults = {{args.file, *fault}};
+    const auto wal = check_against_wal(session.files, args.file, found->page_checksums);
+    if (!wal) return report(console, wal.error());
+    if (wal->fault.empty()) {
+      later_entries = wal->later_entries;
+    } else {
+      faults = {{args.file, wal->fault}};
       next = tool::command_line({"walctl", "fsck", args.file});
       found->faults = 1;
       found->kinds = {kInvalid};
@@ -343,6 +355,9 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
                         : only_gaps || only_leases ? "inconsistent"
                                                    : "damaged";
   tool::Record record = verify_record(*found, faults, other ? "no snapshot" : verdict);
+  if (later_entries > 0)
+    record.prose("These figures describe only the database file. Entries that the WAL adds: " +
+                 std::to_string(later_entries) + ". `snapctl status` includes their writes.");
   if (only_gaps)
     record.verbatim(
         "Every record is readable, but the history has gaps, as after a salvage that\n"

@@ -41,6 +41,14 @@ struct Repairer {
                                  judgement);
   }
 
+  /// With --discard-lost, accepts a loss that the repair cannot record, and describes it.
+  Result<std::string> accept_end_loss(const datadir::DataDir& where, const Evidence& evidence,
+                                      Judgement& judgement) {
+    if (!options.discard_lost || judgement.repair.end_loss != waltool::EndLoss::kUnrecorded)
+      return std::string();
+    return discard(where, evidence, judgement);
+  }
+
   /// Makes the checks that precede any change, so that a dry run makes them too.
   Result<> check(const datadir::DataDir& where, const Evidence& evidence,
                  const Judgement& judgement) {
@@ -101,10 +109,11 @@ struct Repairer {
   /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
   Result<int> from_backup(const datadir::DataDir& where, const Evidence& damaged) {
     TRUSS_TRY(session.check_stopped(where));
-    TRUSS_ASSIGN(const auto plan,
-                 waltool::plan_backup_repair(session.files, where, damaged, waltool::judge(damaged),
-                                             options.backup));
-    TRUSS_ASSIGN(const Steps losses, waltool::check_backup_losses(plan, options.discard_lost));
+    TRUSS_ASSIGN(auto plan, waltool::plan_backup_repair(session.files, where, damaged,
+                                                        waltool::judge(damaged), options.backup));
+    TRUSS_ASSIGN(Steps losses, waltool::check_backup_losses(plan, options.discard_lost));
+    TRUSS_ASSIGN(const std::string end, accept_end_loss(where, plan.evidence, plan.judgement));
+    if (!end.empty()) losses.push_back(end);
     TRUSS_TRY(check(where, plan.evidence, plan.judgement));
     if (options.dry_run) TRUSS_TRY(waltool::check_writable({where.wal, where.snap}, damaged));
     warn(console, losses);
@@ -123,7 +132,8 @@ struct Repairer {
     TRUSS_ASSIGN(const auto now, read());
     Evidence evidence = now.evidence();
     if (plan.discards_end) evidence.member.reset();
-    const Judgement judgement = waltool::judge(evidence);
+    Judgement judgement = waltool::judge(evidence);
+    TRUSS_TRY(accept_end_loss(now.paths(), evidence, judgement));
     if (judgement.repair.kind != RepairKind::kNone)
       TRUSS_TRY(carry_out(now.paths(), evidence, judgement));
     discards = !losses.empty();
@@ -137,7 +147,7 @@ struct Repairer {
     waltool::Advice advice = session.advise(options.dir, evidence, judgement);
     if (const std::string loss = discard(where, evidence, judgement).value_or(""); !loss.empty())
       steps.push_back("a repair is possible with a loss: " + loss);
-    if (discards) advice.next += " --discard-lost";
+    if (discards && !advice.next.empty()) advice.next += " --discard-lost";
     if (!refused && !advice.next.empty() && !options.v2_phase.empty())
       advice.next += " --v2-deprecation=" + options.v2_phase;
     print(judgement.verdict, false, advice);
@@ -206,9 +216,9 @@ void add_repair(tool::Command& root, Session& session) {
               "from the WAL; a snapshot that does not continue into the WAL is rejected",
               &options->backup, tool::Hint::kFile)
       .flag("--discard-lost",
-            "on a member without peers, give up the first lost WAL entry and all later ones, or "
-            "with --backup, the records that an incomplete salvage lacks; this "
-            "loses acknowledged writes",
+            "give up the first lost WAL entry and all later ones (on a member with peers, only a "
+            "corrupt or missing end of the WAL), or with --backup, the records that an incomplete "
+            "salvage lacks; this loses acknowledged writes",
             &options->discard_lost);
   add_v2_option(command, &options->v2_phase);
   command.example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")

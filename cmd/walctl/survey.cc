@@ -176,6 +176,12 @@ struct Unranked {
   std::map<std::string, std::int64_t> revisions;
 };
 
+/// Whether a replay has failed because of its temporary directory, not the member's files.
+bool is_fault_of_scratch(const Error& error, const std::string& scratch) {
+  return error.code == Code::kResourceExhausted ||
+         (error.sys_errno != 0 && error.message.find(scratch) != std::string::npos);
+}
+
 Result<waltool::Survivor> read_survivor(Session& session, const std::string& dir,
                                         tool::Console& console) {
   TRUSS_ASSIGN(auto directory, session.read(dir, waltool::Depth::kStart, console));
@@ -187,7 +193,14 @@ Result<waltool::Survivor> read_survivor(Session& session, const std::string& dir
   waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
   if (survivor.holds_lost_writes)
     warn(console, {dir + " may hold the only copy of writes that its cluster has lost; keep it"});
-  const Result<std::int64_t> served = directory.served_revision(scratch_path());
+  const std::string scratch = scratch_path();
+  Result<std::int64_t> served = directory.served_revision(scratch);
+  if (!served && is_fault_of_scratch(served.error(), scratch)) {
+    served.error().message =
+        dir + ": cannot apply the WAL to a copy of the database in " + parent_path(scratch) +
+        "; set TMPDIR to a writable directory with enough space: " + served.error().message;
+    return Unexpected(served.error());
+  }
   if (!served && survivor.db_read) {
     warn(console, {dir + ": the revision does not count the writes that are only in the WAL: " +
                    served.error().message});

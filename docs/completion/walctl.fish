@@ -52,7 +52,7 @@ complete -c walctl -n '__fish_seen_subcommand_from top' -a '(__fish_complete_dir
 complete -c walctl -n '__fish_seen_subcommand_from fsck' -a '(__fish_complete_directories)'
 complete -c walctl -n '__fish_seen_subcommand_from repair' -l dry-run -s n -d 'print the repair steps without changing any file'
 complete -c walctl -n '__fish_seen_subcommand_from repair' -l backup -r -F -d 'replace a lost or corrupt database with this snapshot, and keep the later writes from the WAL; a snapshot that does not continue into the WAL is rejected'
-complete -c walctl -n '__fish_seen_subcommand_from repair' -l discard-lost -d 'on a member without peers, give up the first lost WAL entry and all later ones, or with --backup, the records that an incomplete salvage lacks; this loses acknowledged writes'
+complete -c walctl -n '__fish_seen_subcommand_from repair' -l discard-lost -d 'give up the first lost WAL entry and all later ones (on a member with peers, only a corrupt or missing end of the WAL), or with --backup, the records that an incomplete salvage lacks; this loses acknowledged writes'
 complete -c walctl -n '__fish_seen_subcommand_from repair' -l v2-deprecation -x -a 'write-only-drop-data write-only-skip-check' -d 'permit the deletion of the keys, users and roles of etcd\'s v2 API; without this flag, the command refuses to delete them'
 complete -c walctl -n '__fish_seen_subcommand_from repair' -a '(__fish_complete_directories)'
 complete -c walctl -n '__fish_seen_subcommand_from survey' -a '(__fish_complete_directories)'

@@ -35,9 +35,13 @@ def digest(data):
 
 
 def results(programs, data, steps):
+    """A repair that refuses to hide a possible loss is repeated with --discard-lost, so that its files can be compared."""
     fields = {}
     for step in steps:
         result = run(programs / "walctl", step, "-o", "json", data, code=None)
+        if step == "repair" and result.code == 5 and "the repair would give up" in result.err:
+            fields["repair.neededFlag"] = True
+            result = run(programs / "walctl", step, "--discard-lost", "-o", "json", data, code=None)
         fields |= flatten(step, {"exit": result.code} | (result.json if result.out else {}))
     # The names of quarantined files contain the time.
     names = sorted(str(path.relative_to(data)) for path in data.rglob("*") if path.parent.name != "quarantine")
@@ -62,6 +66,11 @@ class Comparison:
         new = self.without_rewording(results(self.changed, member.data, self.steps))
         self.counts.update(["directories", f"verdict {old.get('fsck.verdict', 'error')}", f"repair {old.get('fsck.repair.kind', 'error')}"])
         changed = [name for name in old if old[name] != new.get(name)]
+        if "repair.neededFlag" in new:
+            self.counts["repairs that need --discard-lost"] += 1
+            assert "lost-entries" in new["fsck.member.cases"], f"{what}: the member loses nothing, but the repair needs --discard-lost"
+        if "lost-entries" in new.get("fsck.member.cases", ()) and new["fsck.repair.kind"] != "refused":
+            changed = self._without_advice_on_peers(changed, old, new)
         self.counts.update(f"changed {name}" for name in changed)
         repaired = new["repair.exit"] == 0 and new["fsck.repair.kind"] != "none"
         problems = self._check_repaired(member, new["files.contents"]) if repaired else []
@@ -69,6 +78,14 @@ class Comparison:
         if problems:
             self.failures.append("\n  ".join([what, *problems]))
         return not problems
+
+    @staticmethod
+    def _without_advice_on_peers(changed, old, new):
+        """Up to 0.9.0, fsck advised the repair although the member may lack entries. Today's advice replaces it and adds lines."""
+        if not old["fsck.next"].startswith("walctl repair") or new["fsck.next"].startswith("walctl repair"):
+            return changed
+        extended = [name for name in ("fsck.why", "repair.steps") if new[name][:len(old[name])] == old[name]]
+        return [name for name in changed if name not in ("fsck.next", "fsck.action", *extended)]
 
     def _check_repaired(self, member, contents):
         """Many kinds of damage lead to the same repaired files, on which etcd starts only once."""

@@ -31,13 +31,14 @@ def test_survey_ranks_clusters_by_the_revision_that_a_member_would_serve(lab, da
     else:
         assert snapctl("status", "-o", "json", ahead.data).json["revision"] == served
         assert walctl("info", "-o", "json", ahead.data).json["db"]["unappliedEntries"] > 40
+        assert "describe only the database file" in snapctl("verify", ahead.data).out
     scratch = lab.dir / "scratch"
     scratch.mkdir()
     rows = walctl("survey", "-o", "json", behind.data, ahead.data, env={"TMPDIR": scratch}).json
     assert [(row["dir"], row["revision"]) for row in rows] == [(str(ahead.data), served), (str(behind.data), 6)]
     assert not list(scratch.iterdir())
-    if database == "outdated":
-        assert "does not count the writes that are only in the WAL" in walctl("survey", ahead.data, env={"TMPDIR": scratch / "absent"}).err
+    failed = walctl("survey", behind.data, ahead.data, env={"TMPDIR": scratch / "absent"}, code=3)
+    assert "TMPDIR" in failed.err and not failed.out
     assert ahead.start().revision() == served
 
 

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from e2e.repair.directories import PAGE, QUICK, TORN_RECORD, DataDir, put_keys
-from e2e.repair.next_commands import next_command
+from e2e.repair.next_commands import last_resort, next_command, type_in
 from e2e.repair.test_no_false_alarm import flip_every_copy
 from harness import ETCD, TRUSS, boltctl, run, snapctl, wait_for, walctl
 from harness.faults import SmallDisk, overwrite
@@ -175,16 +175,36 @@ def test_a_torn_write_needs_no_flag(lab, killed):
         assert snapctl("status", copy.path, "-o", "json").json["liveKeys"] == 4
 
 
-def test_a_corrupt_end_is_repaired_if_the_member_keeps_its_peers(lab):
-    cluster = lab.cluster(ETCD, ETCD, flags=QUICK)
+@pytest.mark.parametrize("kind", [ETCD, TRUSS], ids=["etcd", "truss-without-database"])
+def test_a_loss_that_a_repair_cannot_record_needs_the_flag(lab, kind):
+    cluster = lab.cluster(kind, kind, kind, flags=QUICK)
     cluster[0].put("key")
-    cluster.stop()
+    snapctl("save", backup := lab.dir / "backup.db", "--endpoints", cluster[0].client_url)
+    cluster[0].stop()
     data = DataDir(cluster[0].data)
     os.truncate(data.wal, 1 << 18)
-    overwrite(data.wal, data.used_bytes(), TORN_RECORD + b"\xff" * 1024)
-    assert "--discard-lost" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
-    walctl("repair", data.path)
-    assert data.verdict() == "CLEAN"
+    end = data.used_bytes()
+    overwrite(data.wal, end, TORN_RECORD)
+    walctl("repair", data.copy(lab.dir / "torn").path)
+    overwrite(data.wal, end, TORN_RECORD + b"\xff" * 1024)
+    commands = [["repair"], ["repair", "--backup", backup]]
+    if kind.is_truss:
+        data.db.unlink()
+        (data.path / "member/wal/last-sync").unlink()
+        commands.pop()
+    before = data.wal.read_bytes()
+    for command in commands:
+        for flags in [], ["--dry-run"]:
+            error = walctl(*command, *flags, data.path, code=5).err
+            assert "--discard-lost" in error and "replace the member" in error and data.wal.read_bytes() == before
+        copy = data.copy(lab.unique_path("copy"))
+        accepted = walctl(*command, "--discard-lost", copy.path)
+        assert "may have been acknowledged" in accepted.err and "reset-members" not in accepted.out and copy.verdict() == "CLEAN"
+    fsck = walctl("fsck", data.path, code=10)
+    if kind.is_truss:
+        assert fsck.out.startswith("Start the member") and cluster[0].start().get("key") is not None
+    else:
+        assert fsck.out.startswith("Replace this member") and "added to cluster" in type_in(lab, next_command(fsck)).out
 
 
 @pytest.mark.parametrize("damage", ["truncated", "corrupt"])
@@ -203,7 +223,10 @@ def test_a_repair_does_not_hide_a_loss_from_a_new_cluster(lab, damage):
         os.truncate(data.wal, 1 << 18)
         overwrite(data.wal, data.used_bytes(), TORN_RECORD + b"\xff" * 1024)
     assert "--discard-lost" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
+    assert walctl("fsck", data.path, code=None).out.startswith("Start the member")
     assert "lost-data" in walctl("repair", data.path).out
+    fsck = walctl("fsck", data.path)
+    assert fsck.out.startswith("Start the member") and "reset-members --discard-lost" in last_resort(fsck)
     assert "member/lost-data records" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
     snapctl("cut", data.path, lab.dir / "cut.db", code=4)
     snapctl("restore", data.path, "--data-dir", lab.dir / "restored", code=4)

@@ -75,6 +75,9 @@ class Adviser {
       case Finding::kRepairable:
         first("Run the repair below; it loses no committed entry");
         return walctl({"repair"});
+      case Finding::kLacksEntries:
+        fetch_from_peers();
+        break;
       case Finding::kWalOnly:
         first("Check the member's data directory, because its WAL alone is not enough");
         return s_.file.empty() ? "" : command_line({"walctl", "fsck", s_.file});
@@ -176,6 +179,18 @@ class Adviser {
          " and continues into this WAL. The other advice applies only without such a backup");
   }
 
+  void fetch_from_peers() {
+    first(
+        "Start the member, so that it fetches any lost entries from its peers; if no peer has "
+        "them, accept the loss as described below");
+    note(
+        "this member may lack acknowledged writes until it has caught up. Start it with its usual "
+        "flags, while the other members are running or starting");
+    note("if the members cannot recover, stop them, and choose a directory with `walctl survey`. " +
+         last_resort(
+             walctl({"reset-members", "--discard-lost", "--initial-cluster", own_cluster()})));
+  }
+
   std::string after_loss() {
     if (!s_.unpack.empty()) {
       first("Unpack the database");
@@ -183,6 +198,10 @@ class Adviser {
       return s_.unpack;
     }
     offer_backup_repair();
+    if (s_.repair_hides_loss) {
+      note("the end of the WAL may have held acknowledged writes. As a last resort, `" +
+           walctl({"repair", "--discard-lost"}) + "` gives them up");
+    }
     if (has_peers()) return replace_member();
     // `first_lost` is the first WAL entry that must be given up, or 0.
     if (s_.first_lost > raft::Index() && s_.applied == raft::Index()) return force_start();
@@ -256,6 +275,12 @@ class Adviser {
   /// New writes must not reuse the revisions of the discarded ones. `walctl reset-members` needs a
   /// database, so without one, only a start can raise the revision.
   std::string after_discard() {
+    if (s_.members.other_voters() > 0) {
+      note(
+          "start the member while the other members have a leader, so that it catches up before it "
+          "votes. If it exits, replace it; see docs/guides/membership.md");
+      return {};
+    }
     if (s_.applied > raft::Index()) return new_cluster(reset_members());
     note("so that no revision is reused, " + forced_start());
     return {};

@@ -7,7 +7,6 @@
 #include "ledger.h"
 #include "truss/common/check.h"
 #include "truss/recovery/wal_repair.h"
-#include "truss/waltool/member_start.h"
 
 // The member's recovery table has decided what a Truss member does, and `Evidence::member` holds
 // that decision. The rows in this file turn it into a verdict. They add what only a stopped
@@ -189,8 +188,6 @@ Judgement judge_member(const Ledger& l) {
   } else if (!refused || row->rule == Rule::kMemberObjects) {
     plan_for_etcd(l.e, out);
   }
-  out.repair.records_loss = must_record_loss(l.e) && (out.repair.kind == RepairKind::kTrim ||
-                                                      out.repair.kind == RepairKind::kRebuild);
   const bool covers = row->verdict == Verdict::kSafeTrim && !out.covered.empty();
   out.verdict = covers ? Verdict::kCovered : row->verdict;
   TRUSS_CHECK(refused || (out.verdict < Verdict::kLost && out.lost.empty()),
@@ -261,6 +258,15 @@ std::optional<Judgement> judge_rollback(const Evidence& e, const Judgement& newe
   return out;
 }
 
+EndLoss end_loss_of(const Evidence& e, RepairKind kind) {
+  // The other kinds keep the signs of the loss, or run the member's code, which records it.
+  const bool hides = kind == RepairKind::kTrim || kind == RepairKind::kRebuild ||
+                     kind == RepairKind::kGoBack || kind == RepairKind::kAdopt;
+  if (!hides || !e.member_passes(Case::kLostEntries) || e.lost_data) return EndLoss::kNone;
+  const bool truss_wrote_last = e.db ? !e.db->foreign : e.synced.has_value();
+  return truss_wrote_last ? EndLoss::kRecorded : EndLoss::kUnrecorded;
+}
+
 }  // namespace
 
 std::string verdict_name(Verdict verdict) {
@@ -276,7 +282,9 @@ Judgement judge(const Evidence& evidence) {
   const Ledger ledger(evidence);
   if (evidence.replica) return judge_replica(ledger);
   const Judgement newest = judge_member(ledger);
-  return judge_rollback(evidence, newest).value_or(newest);
+  Judgement out = judge_rollback(evidence, newest).value_or(newest);
+  out.repair.end_loss = end_loss_of(evidence, out.repair.kind);
+  return out;
 }
 
 }  // namespace truss::waltool

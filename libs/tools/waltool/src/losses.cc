@@ -117,6 +117,10 @@ Result<> check_no_v2_keys(FileSystem& fs, const DataDir& dir, const Evidence& ev
 
 Result<std::string> plan_discard(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                  bool drop_v2_keys, Judgement& judgement) {
+  if (judgement.repair.end_loss == EndLoss::kUnrecorded) {
+    judgement.repair.end_loss = EndLoss::kNone;
+    return describe_discarded(fs, dir, evidence, judgement, judgement.repair.last);
+  }
   if (judgement.repair.kind != RepairKind::kRefused || !judgement.mismatches.empty())
     return std::string();
   const bool may_force = evidence.member_ends_at(Case::kNoCopy) &&

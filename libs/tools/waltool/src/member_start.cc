@@ -169,11 +169,6 @@ Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
   return repaired;
 }
 
-bool must_record_loss(const Evidence& evidence) {
-  return evidence.member_passes(Case::kLostEntries) && !evidence.lost_data &&
-         (evidence.db ? !evidence.db->foreign : evidence.synced.has_value());
-}
-
 Result<> record_loss(FileSystem& fs, tool::Names& names, const DataDir& where) {
   TRUSS_TRY(recovery::record_lost_entries(fs, config_of(where, {}).value(), {}, {}));
   TRUSS_TRY(names.keep_owner(where.wal, where.stranded_entries()));

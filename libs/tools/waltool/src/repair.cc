@@ -167,7 +167,7 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
                                       const Judgement& judgement) {
   const RepairPlan& plan = judgement.repair;
   std::vector<std::string> out;
-  if (plan.records_loss)
+  if (plan.end_loss == EndLoss::kRecorded)
     out.push_back("write " + dir.lost_data() +
                   ", so that the member fetches any lost entries from its peers before it serves");
   switch (plan.kind) {
@@ -218,6 +218,13 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
 }
 
 Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgement& judgement) {
+  if (judgement.repair.end_loss == EndLoss::kUnrecorded) {
+    return fail(
+        Code::kFailedPrecondition,
+        dir.wal + ": the repair would give up any entries after " + number(judgement.repair.last) +
+            ", which may have been acknowledged; replace the member, start a Truss member "
+            "on it to recover them from its peers, or accept that loss with --discard-lost");
+  }
   if (judgement.repair.kind != RepairKind::kRebuild || !judgement.repair.new_snapshot ||
       !apply::stored_membership(evidence.db.value_or(schema::Summary())).members.empty())
     return {};
@@ -243,7 +250,7 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
     return steps;
   }
   TRUSS_ASSIGN(LogLock lock, LogLock::take(fs, dir));
-  if (plan.records_loss) TRUSS_TRY(record_loss(fs, names, dir));
+  if (plan.end_loss == EndLoss::kRecorded) TRUSS_TRY(record_loss(fs, names, dir));
   std::string kept;
   if (plan.kind == RepairKind::kTrim) {
     TRUSS_ASSIGN(kept, trim(fs, names, evidence, plan.trim_offset));

@@ -102,8 +102,12 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   s.members = known_members(e, judgement.former_members);
   s.saw_only_wal = e.is_wal_only() && !e.replica;
   s.lacks_space = !e.full_volumes.empty();
-  if (judgement.repair.kind != RepairKind::kRefused) {
+  s.repair_hides_loss = judgement.repair.end_loss == EndLoss::kUnrecorded;
+  if (judgement.repair.kind != RepairKind::kRefused && !s.repair_hides_loss) {
     if (judgement.repair.kind != RepairKind::kNone) s.finding = Finding::kRepairable;
+    if ((e.lost_data || judgement.repair.end_loss == EndLoss::kRecorded) &&
+        e.member_would(Outcome::kNeedsPeers))
+      s.finding = Finding::kLacksEntries;
     return s;
   }
   // The operator must first compare both sides, which the member's own message explains.
@@ -124,6 +128,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   if (e.member_ends_at(Case::kNoCopy) && e.member->last_index > raft::Index())
     s.first_lost = e.member->last_index + 1;
   s.unpack = e.unpack_db;
+  if (s.repair_hides_loss) return s;  // No backup has the end of the WAL.
   // A backup helps if the database is unusable, or is too old for an intact WAL.
   if (!e.db || e.db_lost() || !judgement.mismatches.empty() ||
       (e.faults.empty() && judgement.lacks_entries())) {

@@ -14,9 +14,10 @@ namespace truss::waltool {
 /// What a command has found or done.
 enum class Finding : std::uint8_t {
   kNothing,
-  kUnjudged,    ///< a member's files may need a repair, which only `walctl fsck` can determine
-  kRepairable,  ///< walctl can repair the files without losing data
-  kWalOnly,     ///< only a WAL was named, and the verdict depends on the database
+  kUnjudged,      ///< a member's files may need a repair, which only `walctl fsck` can determine
+  kRepairable,    ///< walctl can repair the files without losing data
+  kLacksEntries,  ///< a Truss member may lack acknowledged entries, and fetches them when it starts
+  kWalOnly,       ///< only a WAL was named, and the verdict depends on the database
   kCompressedWal,
   kWrongWalDir,  ///< `--wal-dir` does not fit the database, and the data directory has a WAL too
   kForeignSnapFile,
@@ -59,6 +60,7 @@ struct Situation {
   std::optional<raft::Index> oldest_backup{};
   bool saw_only_wal = false;       ///< the operator has named a WAL without its data directory
   bool holds_lost_writes = false;  ///< see Evidence::holds_lost_writes()
+  bool repair_hides_loss = false;  ///< see EndLoss::kUnrecorded
   bool lacks_space = false;        ///< a volume of the member is too full for etcd
 
   std::string dir{};      ///< the operator's path

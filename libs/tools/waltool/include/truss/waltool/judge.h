@@ -35,6 +35,12 @@ enum class RepairKind : std::uint8_t {
   kMembers,  ///< only correct the members that the db lists
   kRecover,  ///< run the recovery procedure of the member
 };
+/// What a repair does about possibly acknowledged entries whose loss its result no longer shows.
+enum class EndLoss : std::uint8_t {
+  kNone,        ///< there are none, a file already records their loss, or the operator accepts it
+  kRecorded,    ///< it writes `member/lost-data`, as the member's own repair would
+  kUnrecorded,  ///< etcd may use the directory and would never remove that file, so it refuses
+};
 struct RepairPlan {
   RepairKind kind = RepairKind::kNone;
   std::uint64_t trim_offset = 0;
@@ -45,7 +51,7 @@ struct RepairPlan {
   std::vector<IndexRange> given_up{};  ///< readable entries beyond what is kept, never committed
   std::vector<std::string> aside{};    ///< useless files of the snap folder: `.snap` files, the db
   MemberDrift members{};               ///< corrected with any kind of repair
-  bool records_loss = false;           ///< see must_record_loss()
+  EndLoss end_loss = EndLoss::kNone;
   bool then_repairs_wal = false;  ///< after kGoBack, the files must be judged and repaired again
 };
 

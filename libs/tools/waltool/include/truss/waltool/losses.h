@@ -20,8 +20,8 @@ Result<> check_no_v2_keys(FileSystem& fs, const DataDir& dir, const Evidence& ev
                           raft::Index base);
 
 /// Replaces a refusal in `judgement` with a repair that gives up the lost entries, as a sole voter
-/// does with --force-new-cluster or after a torn write. Returns one line that counts those entries,
-/// or an empty string if there is no such repair.
+/// does with --force-new-cluster or after a torn write, or accepts an EndLoss::kUnrecorded. Returns
+/// one line that counts those entries, or an empty string if there is no such repair.
 /// *Errors:* kFailedPrecondition if the member would refuse the forced start too; I/O.
 Result<std::string> plan_discard(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                                  bool drop_v2_keys, Judgement& judgement);

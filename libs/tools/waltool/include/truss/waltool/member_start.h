@@ -35,10 +35,7 @@ Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
                           const DataDir& where, const Evidence& evidence,
                           const AcceptedLosses& accepted);
 
-/// Whether a repair of the WAL must write `member/lost-data`, as the member's own repair would. The
-/// new WAL no longer shows the loss. etcd never removes that file, so its directories get none.
-bool must_record_loss(const Evidence& evidence);
-/// *Errors:* I/O. *Durability:* the file is on disk.
+/// Writes `member/lost-data`. *Errors:* I/O. *Durability:* the file is on disk.
 Result<> record_loss(FileSystem& fs, tool::Names& names, const DataDir& where);
 
 const char* outcome_name(Outcome outcome);
