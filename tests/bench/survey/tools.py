@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+from pathlib import Path
 
 from .data import load
 from .meter import Meter, settle, shell, start, stop, time_tool, wait_for
@@ -191,19 +192,26 @@ def add_archiver(table, data, source):
     return (first + source.revision()) // 2
 
 
+def copy_as_killed(data, source):
+    """Kills the member, and copies it with an earlier database, because it commits too often for a kill to leave one reliably."""
+    snapshots = None
+    while snapshots != (snapshots := sorted(Path("stopped/member/snap").glob("*.snap"))):  # No crash leaves a snapshot ahead of the database.
+        source.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, source.process.pid, os.WSTOPPED)
+        shell(f"cp {DB} outdated.db")
+        source.process.send_signal(signal.SIGCONT)
+        load("trickle", data, source.url)
+        settle([source.process])
+    source.stop()
+    shell("cp -a stopped killed && mv outdated.db killed/member/snap/db")
+
+
 def add_rows(table, data, source):
     """`source` is a running member with the data set, and with its files in `stopped`. This function stops it."""
     revision = add_archiver(table, data, source)
     load("delete 1%", data, source.url)
     add_jobs(table, data, endpoint_jobs(data, source.url))
-    source.process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, source.process.pid, os.WSTOPPED)
-    shell(f"cp {DB} outdated.db")
-    source.process.send_signal(signal.SIGCONT)
-    load("trickle", data, source.url)
-    source.stop()
-    # The member commits its database too often for a kill to leave it behind the WAL reliably.
-    shell("cp -a stopped killed && mv outdated.db killed/member/snap/db")
+    copy_as_killed(data, source)
     member = source.time_start()
     source.stop(signal.SIGTERM)
     add_jobs(table, data, file_jobs(data, revision), member_mb=round(member.mb))
