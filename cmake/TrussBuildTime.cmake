@@ -9,7 +9,7 @@ set(TRUSS_WARM_TARGETS truss_tool truss_walctl_commands truss_snapctl_commands t
 
 set(TRUSS_COMMON_HEADERS <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <cstdint> <cstring> <deque>
   <functional> <future> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <string_view> <thread> <utility> <variant>
-  <vector> <tl/expected.hpp> <absl/functional/any_invocable.h> <absl/container/flat_hash_map.h> <absl/container/inlined_vector.h>)
+  <vector> <expected> <absl/functional/any_invocable.h> <absl/container/flat_hash_map.h> <absl/container/inlined_vector.h>)
 
 # Lists the targets below `directory` that compile Truss's sources.
 function(truss_compiled_targets out directory)
@@ -46,11 +46,8 @@ function(truss_optimization out target)
 endfunction()
 
 # Returns the target of a precompiled header, and creates it on first use. `kind` is product or test.
-# Only GCC 12 accepts a header that was compiled at another optimization level.
+# GCC accepts only a header that was compiled at the same optimization level.
 function(truss_precompiled_header out kind flag)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-    set(flag "")
-  endif()
   set(target truss_pch_${kind}${flag})
   if(NOT TARGET ${target})
     file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")

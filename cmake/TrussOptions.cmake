@@ -1,5 +1,5 @@
 # Build options, compiler flags and output folders of the whole house.
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
@@ -40,6 +40,8 @@ add_library(truss_flags INTERFACE)
 target_compile_options(truss_flags INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Wold-style-cast -Wcast-qual
   -Woverloaded-virtual -Wextra-semi -Wimplicit-fallthrough -fno-semantic-interposition -pthread)
+# Debian 12's Abseil includes <ciso646>, which consists of a #warning.
+target_compile_options(truss_flags INTERFACE -Wno-cpp)
 if(PROJECT_IS_TOP_LEVEL)
   # __FILE__ without the checkout's folder: ccache then knows what was compiled in another one.
   target_compile_options(truss_flags INTERFACE -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)

@@ -2,9 +2,9 @@
 include(TrussFind)
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  truss_check_dependency(GCC 12 CMAKE_CXX_COMPILER ${CMAKE_CXX_COMPILER_VERSION})
+  truss_check_dependency(GCC 16 CMAKE_CXX_COMPILER ${CMAKE_CXX_COMPILER_VERSION})
 elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  truss_check_dependency(Clang 14 CMAKE_CXX_COMPILER ${CMAKE_CXX_COMPILER_VERSION})
+  truss_check_dependency(Clang 22 CMAKE_CXX_COMPILER ${CMAKE_CXX_COMPILER_VERSION})
 endif()
 find_package(PkgConfig QUIET)
 truss_check_dependency(pkg-config "" PKG_CONFIG_FOUND "")
@@ -12,7 +12,6 @@ find_package(Threads REQUIRED)
 
 truss_find_package(absl 20220623 CONFIG)
 truss_find_package(spdlog 1.10 CONFIG)
-truss_find_package(tl-expected 1.0 CONFIG)
 truss_find_module(isal libisal 2.30)
 
 if(TRUSS_CLIENT)
@@ -77,6 +76,8 @@ if(TRUSS_CLIENT)
   if(cares_VERSION VERSION_GREATER_EQUAL 1.28)  # It deprecates calls whose successors Debian 12 lacks.
     target_compile_definitions(PkgConfig::cares INTERFACE CARES_NO_DEPRECATED)
   endif()
+  # RapidJSON 1.1.0 has an ill-formed assignment operator in a template, which Truss never instantiates.
+  target_compile_options(truss_rapidjson INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-template-body>)
   target_compile_definitions(truss_asio INTERFACE
     ASIO_STANDALONE ASIO_SEPARATE_COMPILATION ASIO_NO_DEPRECATED
     # Private names keep the linker from mixing these headers' code with an application's own Asio or Beast.

@@ -85,7 +85,7 @@ peerbench measures the peer channels and finds a cluster's bottleneck.")
 
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME truss-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "${same_libraries}, libabsl-dev, libexpected-dev")
+set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS "${same_libraries}, libabsl-dev")
 set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION "Truss's raft, write-ahead log, bolt and client libraries for C++
 Headers and CMake files for use with find_package(Truss).")
 

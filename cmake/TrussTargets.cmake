@@ -30,7 +30,7 @@ function(truss_library name)
     target_include_directories(truss_${name}
       PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:include>
       PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/src)
-    target_compile_features(truss_${name} PUBLIC cxx_std_20)
+    target_compile_features(truss_${name} PUBLIC cxx_std_23)
     set_target_properties(truss_${name} PROPERTIES EXPORT_NAME ${name})
     target_link_libraries(truss_${name} PUBLIC ${public} PRIVATE ${private} truss_flags)
   else()

@@ -2,7 +2,7 @@
 #   cmake -S examples -B build/examples
 # To build Truss from source as part of this project:
 #   cmake -S examples -B build/examples -DTRUSS_GIT=file:///path/to/truss -DTRUSS_TAG=main
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(truss_examples LANGUAGES CXX)
 
 if(TRUSS_GIT)

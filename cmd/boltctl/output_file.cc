@@ -161,7 +161,7 @@ void OutputFile::add_to(tool::Command& command) {
 Result<Written> write_output(Session& session, tool::Console& console, const std::string& source,
                              const OutputFile& out, const Write& write) {
   TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
-  TRUSS_ASSIGN(Written written, result_name(session, path, out).map([](std::string name) {
+  TRUSS_ASSIGN(Written written, result_name(session, path, out).transform([](std::string name) {
     return Written{std::move(name), {}};
   }));
   TRUSS_ASSIGN(const auto source_file, lock_source(session, console, path, out.in_place));

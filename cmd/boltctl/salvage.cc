@@ -43,7 +43,7 @@ Result<> seal(File& image) {
   // A compaction among the replayed WAL entries may have left deleted data in free pages.
   const Result<bool> erased = bolt::erase_unused_space(image, "the salvaged file");
   if (!erased && erased.error().code != Code::kCorruption) return Unexpected(erased.error());
-  return snap::write_image_hash(image, size).map([](const snap::ImageHash&) {});
+  return snap::write_image_hash(image, size).transform([](const snap::ImageHash&) {});
 }
 
 struct SalvageArguments {

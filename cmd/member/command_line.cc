@@ -254,7 +254,7 @@ std::string version_text(server::CompatLevel level) {
                                        : "none (needs OpenSSL 3.5 or later)";
   return "etcd Version: " + std::string(server::server_version(level)) +
          "\nGit SHA: truss " TRUSS_VERSION
-         "\nGo Version: none (C++20)\nGo OS/Arch: linux/" TRUSS_ARCH "\nTruss Version: " +
+         "\nGo Version: none (C++23)\nGo OS/Arch: linux/" TRUSS_ARCH "\nTruss Version: " +
          std::string(release_version()) + "\nTruss Commit: " + std::string(release_commit()) +
          "\netcd Levels: 3.4, 3.5, 3.6, 3.7, 3.8\nPost-Quantum Key Exchange: " + key_exchange +
          "\n";

@@ -240,25 +240,25 @@ Result<> Settings::check(const Flag& flag, std::string_view text) {
   const auto drop = [](const auto&) {};
   switch (flag.type) {
     case FlagType::kBool:
-      return parse_go_bool(text).map(drop);
+      return parse_go_bool(text).transform(drop);
     case FlagType::kInt:
-      return parse_go_int(text).map(drop);
+      return parse_go_int(text).transform(drop);
     case FlagType::kUint:
-      return parse_go_uint(text).map(drop);
+      return parse_go_uint(text).transform(drop);
     case FlagType::kUint32:
       return check_uint32(text);
     case FlagType::kIntSize:
-      return parse_int_or_size(text).map(drop);
+      return parse_int_or_size(text).transform(drop);
     case FlagType::kUintSize:
-      return parse_uint_or_size(text).map(drop);
+      return parse_uint_or_size(text).transform(drop);
     case FlagType::kDuration:
-      return parse_go_duration(text).map(drop);
+      return parse_go_duration(text).transform(drop);
     case FlagType::kFeatureGates:
-      return parse_feature_gates(text).map(drop);
+      return parse_feature_gates(text).transform(drop);
     case FlagType::kUrls:
     case FlagType::kUrlsOrStar:
       if (text == (flag.type == FlagType::kUrls ? "" : "*")) return {};
-      return cluster::normalize_urls(split(text, ',')).map(drop);
+      return cluster::normalize_urls(split(text, ',')).transform(drop);
     case FlagType::kNewOrExisting:
     case FlagType::kExitOrProxy:
     case FlagType::kOffReadonlyOn:

@@ -134,7 +134,7 @@ Result<std::string> history_of_member(snaptool::MemberReader member, const snapt
   const auto send = [&](const schema::KeyValueView& kv, bool deleted) {
     return sink({.revision = kv.mod_revision, .deleted = deleted, .kv = kv});
   };
-  return snaptool::live_history(member, range, send).map(compaction_remark);
+  return snaptool::live_history(member, range, send).transform(compaction_remark);
 }
 
 /// Returns a remark about the changes that the file no longer holds.
@@ -165,7 +165,7 @@ Result<std::string> run_history(Session& session, const HistoryArguments& args,
   if (!archived) {
     TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args.place, {args.source}, console));
     return file.if_unchanged(history_of_file(file, range, sink, console))
-        .map_error(
+        .transform_error(
             [&](const Error& error) { return about_file(session.files, error, file.path()); });
   }
   TRUSS_ASSIGN(const archive::Point since, args.place.point(session, args.since, 0));

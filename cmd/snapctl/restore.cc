@@ -135,7 +135,7 @@ Result<snaptool::Restored> restore_member(Session& session, const RestoreArgumen
   if (args.dry_run) {
     const std::string scratch = args.place.host(session).scratch_path();
     return snaptool::preview_restore(session.files, member, scratch, bar.sink())
-        .map_error([&](const Error& error) { return about_scratch(session, error, scratch); });
+        .transform_error([&](const Error& error) { return about_scratch(session, error, scratch); });
   }
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
@@ -184,13 +184,13 @@ Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSo
     return about_file(session.files, error,
                       snaptool::db_path_of(session.files, name).value_or(name));
   };
-  TRUSS_TRY(source.plan("").map_error(about_source));
+  TRUSS_TRY(source.plan("").transform_error(about_source));
   TRUSS_TRY(source.check_last_commit());
   std::vector<snaptool::Restored> restored;
   for (const snaptool::RestoreOptions& member : members) {
     TRUSS_ASSIGN(snaptool::Restored made,
                  restore_member(session, args, with_source(member, source), console)
-                     .map_error(about_source));
+                     .transform_error(about_source));
     if (!restored.empty() && made.plan.cluster != restored.front().plan.cluster)
       return fail(Code::kFailedPrecondition, name + " changed during the restore; try again");
     restored.push_back(std::move(made));

@@ -138,7 +138,7 @@ Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& pla
 }
 
 Result<> check_unchanged(const Session& session, const snaptool::DbFile& file) {
-  return file.unchanged().map_error(
+  return file.unchanged().transform_error(
       [&](const Error& error) { return about_file(session.files, error, file.path()); });
 }
 

@@ -303,7 +303,7 @@ Result<snaptool::UndeleteCounts> run_undelete(const UndeleteArguments& args, Sel
   }
   return snaptool::undelete(selected.source(), selected.cluster(), options,
                             [&](const UndeleteStep& step) { printer.step(step); })
-      .map_error([&](const Error& error) { return selected.with_advice(error); });
+      .transform_error([&](const Error& error) { return selected.with_advice(error); });
 }
 
 int undelete(Session& session, const UndeleteArguments& args, tool::Console& console) {

@@ -214,7 +214,7 @@ Result<snaptool::NamespaceState> SelectedKeys::find_namespace(const std::string&
   if (args_.revision != 0 || !args_.at.empty()) {
     TRUSS_ASSIGN(const snaptool::KeyReader reader, reader_at(args_.revision, 0));
     TRUSS_TRY(snaptool::search_revision(reader, args_.revision, search));
-    state = search.key().map([&](const std::string& key) {
+    state = search.key().transform([&](const std::string& key) {
       return snaptool::NamespaceState{key, args_.revision};
     });
   } else {

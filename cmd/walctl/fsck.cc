@@ -168,7 +168,7 @@ Error with_forecast(Session& session, Error error) {
 }
 
 Result<int> fsck(Session& session, const std::string& dir, tool::Console& console) {
-  TRUSS_ASSIGN(const auto where, session.locate(dir).map_error([&](const Error& error) {
+  TRUSS_ASSIGN(const auto where, session.locate(dir).transform_error([&](const Error& error) {
     return with_forecast(session, error);
   }));
   session.report_lock_holder(where, console);

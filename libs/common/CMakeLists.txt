@@ -59,7 +59,7 @@ truss_library(common
     src/spelling.cc
     src/file_writes.cc
     src/rename_over.cc
-  PUBLIC absl::any_invocable tl::expected Threads::Threads
+  PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal ${spdlog} absl::strings absl::time)
 
 # The commit that it is built from: looked up by each build, in a file of its own that few things depend on.

@@ -96,7 +96,7 @@ class SnapshotReceiver final : public net::ClientStreamHandler {
   }
   Result<std::uint64_t> wait() {
     done_.wait();
-    if (status_.code != Code::kOk) return tl::unexpected(status_);
+    if (status_.code != Code::kOk) return std::unexpected(status_);
     return bytes_;
   }
 

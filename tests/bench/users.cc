@@ -40,7 +40,7 @@ class BlockingClient {
     Signal done;
     Result<std::string> result;
     channel_.unary(path, SharedBytes::copy(message), [&](Result<SharedBytes> response) {
-      result = std::move(response).map(
+      result = std::move(response).transform(
           [](const SharedBytes& bytes) { return std::string(bytes.view()); });
       done.set();
     });

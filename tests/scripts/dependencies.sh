@@ -6,7 +6,7 @@ source "$(dirname "$0")/lib.sh"
 mkdir -p "$WORK/old/boost"
 echo '#define BOOST_VERSION 106501' >"$WORK/old/boost/version.hpp"
 cat >"$WORK/CMakeLists.txt" <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(parent LANGUAGES CXX)
 set(TRUSS_CLIENT ON)
 list(APPEND CMAKE_MODULE_PATH "$TRUSS_SOURCE/cmake")

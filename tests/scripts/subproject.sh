@@ -5,7 +5,7 @@ source "$(dirname "$0")/lib.sh"
 source "$(dirname "$0")/checks.sh"
 
 cat >"$WORK/CMakeLists.txt" <<END
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(parent LANGUAGES CXX)
 add_subdirectory("$TRUSS_SOURCE" truss)
 foreach(name wal client peer replica)

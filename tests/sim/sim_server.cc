@@ -158,7 +158,7 @@ Result<> SimServer::run_until(const std::function<bool()>& done) {
 void SimServer::send(const KvOp& op, std::function<void(Result<std::int64_t>)> done) {
   auto answer = [done = std::move(done)](Result<server::ApplyResponse> response) {
     if (response) return done(response->revision);
-    done(tl::unexpected(std::move(response).error()));
+    done(std::unexpected(std::move(response).error()));
   };
   std::visit(Send{*server_, std::move(answer)}, op);
 }

@@ -163,7 +163,7 @@ Result<> Bucket::Impl::move_child(ByteView bucket_name, Impl& to) {
                   "buckets can't nest deeper than " + std::to_string(kMaxNesting));
   }
   TRUSS_TRY(to.put(kv.key, kv.value, true));
-  TRUSS_TRY(to.find(kv.key, taken).map([](bool) {}));
+  TRUSS_TRY(to.find(kv.key, taken).transform([](bool) {}));
   const auto it = children.find(kv.key);
   std::unique_ptr<Impl> moved = std::move(it->second);
   children.erase(it);

@@ -143,7 +143,7 @@ inline Cursor::Impl::Pair Cursor::Impl::current() {
   key_ = kv.key;
   prefetch_line(
       reinterpret_cast<const char*>(reinterpret_cast<std::uintptr_t>(kv.value.data()) + ahead_));
-  return Pair(tl::in_place, KeyValue{kv.key, kv.is_bucket ? ByteView() : kv.value, kv.is_bucket});
+  return Pair(std::in_place, KeyValue{kv.key, kv.is_bucket ? ByteView() : kv.value, kv.is_bucket});
 }
 
 Cursor::Impl::Pair Cursor::Impl::bad_element() {

@@ -58,7 +58,7 @@ Result<std::vector<Subtree>> children_of(const Bucket::Impl& bucket, const Subtr
     std::vector<Subtree> below;
   } walk(bucket);
   walk.visit_subtree(page);
-  return walk.status().map([&] { return std::move(walk.below); });
+  return walk.status().transform([&] { return std::move(walk.below); });
 }
 
 /// A branch page whose children have the positions [first, last) in their level of the tree.
@@ -128,7 +128,7 @@ Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
   const Subtree root = alone.root();
   const std::size_t parts = readers.size();
   TRUSS_ASSIGN(const auto parents, find_wide_level(*impl_, root, parts * kPagesEach));
-  if (parents.empty()) return alone.all({&root, 1}).map([&] { readers[0]->finish(); });
+  if (parents.empty()) return alone.all({&root, 1}).transform([&] { readers[0]->finish(); });
   const std::size_t pages = parents.back().last;
   std::vector<Result<>> outcomes(parts);
   const auto read = [&](std::size_t i) {

@@ -92,7 +92,7 @@ bool Bucket::Impl::stays_apart(const Node& branch, std::uint32_t i) const {
 Result<> Bucket::Impl::join(Node& branch, std::uint32_t first, std::uint32_t count) {
   const std::uint32_t end = std::min(first + count, branch.count);
   for (std::uint32_t i = first; i < end; ++i) {
-    TRUSS_TRY(child_in_memory(branch, i).map([](Node*) {}));
+    TRUSS_TRY(child_in_memory(branch, i).transform([](Node*) {}));
   }
   Node& into = *branch.items[first].node();
   for (std::uint32_t i = first + 1; i < end; ++i) {

@@ -119,12 +119,12 @@ Result<PageSet> survey_tree(const View& view, const Meta& meta, File& file, Byte
   PageSet pages(view.page_limit);
   TreeSurvey survey(view, file, pages, bucket, visitor, extent);
   survey.visit_subtree(PageWalk::whole(meta));
-  return survey.status().map([&] { return std::move(pages); });
+  return survey.status().transform([&] { return std::move(pages); });
 }
 
 Result<> survey_bucket(const Tx& tx, File& file, ByteView bucket, LeafVisitor& visitor) {
   return survey_tree(tx.view(), tx.meta(), file, bucket, visitor, SurveyExtent::kOneBucket)
-      .map([](const PageSet&) {});
+      .transform([](const PageSet&) {});
 }
 
 }  // namespace truss::bolt

@@ -79,7 +79,7 @@ Result<std::string> PipedInput::resolve(const std::string& path) {
     copies_.emplace(*fd,
                     copy_to_scratch(files_, *fd, scratch_.empty() ? default_scratch() : scratch_));
   }
-  return copies_.at(*fd).map(descriptor_path);
+  return copies_.at(*fd).transform(descriptor_path);
 }
 
 Result<std::unique_ptr<File>> PipedInput::open(const std::string& path, OpenOptions options) {

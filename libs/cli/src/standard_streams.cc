@@ -56,7 +56,7 @@ bool StandardOutput::drain() {
   if (error == 0) return true;
   if (error == EPIPE) return false;  // the reader closed the pipe on purpose, as `head` does
   const std::string program = typed().parts.empty() ? "" : typed().program() + ": ";
-  give_up(program + fail_errno("write to standard output", error).value().message, kIo);
+  give_up(program + fail_errno("write to standard output", error).error().message, kIo);
   return false;
 }
 

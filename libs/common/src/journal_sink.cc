@@ -71,7 +71,7 @@ Result<std::shared_ptr<JournalSink>> JournalSink::open(const std::string& socket
   if (!connect_journal(fd, socket)) {
     Unexpected error = fail_as_go(what, errno);
     ::close(fd);
-    error.value().message += ")";
+    error.error().message += ")";
     return error;
   }
   return std::shared_ptr<JournalSink>(new JournalSink(fd, socket, std::move(identifier)));

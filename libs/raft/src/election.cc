@@ -95,7 +95,7 @@ void Core::on_vote_request(const Message& m) {
 StepResult Core::on_message_as_candidate(Tally& votes, MessageType awaited, Message& m) {
   switch (m.type) {
     case MessageType::kProp:
-      return tl::unexpected(Refusal::kNoLeader);
+      return std::unexpected(Refusal::kNoLeader);
     case MessageType::kApp:
     case MessageType::kHeartbeat:
     case MessageType::kSnap:

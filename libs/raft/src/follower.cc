@@ -10,8 +10,8 @@ namespace truss::raft {
 StepResult Core::on_message_as_follower(Follower& follower, Message& m) {
   switch (m.type) {
     case MessageType::kProp:
-      if (follower.leader == kNoNode) return tl::unexpected(Refusal::kNoLeader);
-      if (config_.disable_proposal_forwarding) return tl::unexpected(Refusal::kForwardingOff);
+      if (follower.leader == kNoNode) return std::unexpected(Refusal::kNoLeader);
+      if (config_.disable_proposal_forwarding) return std::unexpected(Refusal::kForwardingOff);
       forward(m, follower.leader);
       return {};
     case MessageType::kTransferLeader:

@@ -104,10 +104,10 @@ void Core::on_transfer_request(Leader& leader, const Progress& peer) {
 }
 
 StepResult Core::on_proposal(Leader& leader, Message& m) {
-  if (tracker_.find(id()) == nullptr) return tl::unexpected(Refusal::kNotMember);
-  if (leader.transferee != kNoNode) return tl::unexpected(Refusal::kTransferring);
-  if (!admit_conf_changes(leader, m.entries)) return tl::unexpected(Refusal::kMalformed);
-  if (!append(leader, m.entries)) return tl::unexpected(Refusal::kUncommittedTooBig);
+  if (tracker_.find(id()) == nullptr) return std::unexpected(Refusal::kNotMember);
+  if (leader.transferee != kNoNode) return std::unexpected(Refusal::kTransferring);
+  if (!admit_conf_changes(leader, m.entries)) return std::unexpected(Refusal::kMalformed);
+  if (!append(leader, m.entries)) return std::unexpected(Refusal::kUncommittedTooBig);
   broadcast_append();
   return {};
 }

@@ -23,8 +23,8 @@ Index Log::first_index() const {
 
 StorageResult<Term> Log::term(Index index) const {
   if (const auto here = unstable_.term(index)) return *here;
-  if (index > last_index()) return tl::unexpected<StorageError>(StorageError::kUnavailable);
-  if (index + 1 < first_index()) return tl::unexpected<StorageError>(StorageError::kCompacted);
+  if (index > last_index()) return std::unexpected<StorageError>(StorageError::kUnavailable);
+  if (index + 1 < first_index()) return std::unexpected<StorageError>(StorageError::kCompacted);
   return storage_.term(index);
 }
 

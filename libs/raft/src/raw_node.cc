@@ -66,7 +66,7 @@ void RawNode::campaign() {
 StepResult RawNode::propose(SharedBytes data) { return propose(std::span(&data, 1)); }
 
 StepResult RawNode::propose(std::span<SharedBytes> data) {
-  if (data.empty()) return tl::unexpected(Refusal::kMalformed);
+  if (data.empty()) return std::unexpected(Refusal::kMalformed);
   impl_->proposal.clear();
   for (SharedBytes& bytes : data) impl_->proposal.emplace_back().data = std::move(bytes);
   return impl_->propose();
@@ -106,7 +106,7 @@ StepResult RawNode::step(Message&& message) {
   if (refusal) {
     const bool member = impl_->core.tracker().find(message.from) != nullptr;
     if (*refusal == Refusal::kLogTooShort && member) impl_->core.must_hold(message.commit);
-    return tl::unexpected(*refusal);
+    return std::unexpected(*refusal);
   }
   if (message.type == MessageType::kStorageApplyResp) {
     impl_->entries_applied(message.entries);

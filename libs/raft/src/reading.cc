@@ -51,9 +51,9 @@ constexpr std::size_t kMaxWaitingReads = 16384;
 bool Core::committed_in_term() const { return log_.matches(log_.committed(), term_); }
 
 StepResult Core::on_read_request(Leader& leader, Message& m) {
-  if (m.entries.size() != 1) return tl::unexpected(Refusal::kMalformed);
+  if (m.entries.size() != 1) return std::unexpected(Refusal::kMalformed);
   if (parked_reads_.size() + leader.reads.size() >= kMaxWaitingReads) {
-    return tl::unexpected(Refusal::kTooManyReads);
+    return std::unexpected(Refusal::kTooManyReads);
   }
   ReadRequest request{m.from, std::move(m.entries.front().data)};
   if (!committed_in_term()) {

@@ -7,8 +7,8 @@ namespace truss::raft {
 
 namespace {
 
-tl::unexpected<StorageError> refuse(StorageError error) {
-  return tl::unexpected<StorageError>(error);
+std::unexpected<StorageError> refuse(StorageError error) {
+  return std::unexpected<StorageError>(error);
 }
 
 }  // namespace

@@ -11,7 +11,7 @@ FAULT = "#pragma once\ninline void spin_%s() { int i = 0; while (i < 1) {} }\n"
 COPIED = ["scripts/lib/check-lint", "scripts/lib/changed-files", ".clang-tidy"]
 FILES = {
     ".gitignore": "build\n",
-    "CMakeLists.txt": "cmake_minimum_required(VERSION 3.25)\nproject(p CXX)\nadd_library(p old.cc)\n",
+    "CMakeLists.txt": "cmake_minimum_required(VERSION 4.4)\nproject(p CXX)\nadd_library(p old.cc)\n",
     "scripts/lint-exempt": "\n".join([*COPIED, "old.cc", "old.h"]),
     "old.cc": '#include "old.h"\n#include "new.h"\n',
     "old.h": FAULT % "old",

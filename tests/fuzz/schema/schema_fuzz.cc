@@ -43,7 +43,7 @@ void revision(ByteView bytes) {
 }
 
 Result<cluster::Member> read_member(ByteView bytes) {
-  return cluster::parse_member_json(bytes).map([](auto read) { return read.member; });
+  return cluster::parse_member_json(bytes).transform([](auto read) { return read.member; });
 }
 
 void member_id(ByteView bytes) {

@@ -23,23 +23,23 @@ void commit_one(DB& db, int n) {
 }
 
 /// The state of a disk after a crash: the number of its last commit, or what is wrong.
-tl::expected<int, std::string> state_of(truss::testing::SimFileSystem& disk, bool unsynced) {
+std::expected<int, std::string> state_of(truss::testing::SimFileSystem& disk, bool unsynced) {
   auto opened = DB::open(disk, "/d/db", {.no_freelist_sync = unsynced});
-  if (!opened) return tl::unexpected("open: " + opened.error().message);
+  if (!opened) return std::unexpected("open: " + opened.error().message);
   DB& db = **opened;
   std::string fault;
   const auto faults = db.check([&](const std::string& f) { fault = f; });
-  if (!faults || *faults > 0) return tl::unexpected("check: " + fault);
+  if (!faults || *faults > 0) return std::unexpected("check: " + fault);
   auto tx = db.begin_read();
   auto bucket = tx->bucket("key");
-  if (!bucket) return tl::unexpected("bucket: " + bucket.error().message);
+  if (!bucket) return std::unexpected("bucket: " + bucket.error().message);
   if (!*bucket) return 0;
   Cursor c = (*bucket)->cursor();
   auto kv = c.first();
   const std::string value((*kv)->value);
   for (; kv && *kv; kv = c.next()) {
     if ((*kv)->key != "large" && (*kv)->value != value)
-      return tl::unexpected(std::string("mixed values"));
+      return std::unexpected(std::string("mixed values"));
   }
   return std::stoi(value);
 }

@@ -44,12 +44,12 @@ Verdict judge_roots(SimFileSystem& disk) {
 }
 
 /// Returns the number of the last commit, or a description of the problem.
-tl::expected<int, std::string> state_of(SimFileSystem& disk, const Options& options) {
+std::expected<int, std::string> state_of(SimFileSystem& disk, const Options& options) {
   auto opened = DB::open(disk, "/d/db", options);
-  if (!opened) return tl::unexpected("open: " + opened.error().message);
+  if (!opened) return std::unexpected("open: " + opened.error().message);
   Tx tx = must((*opened)->begin_read());
   const auto left = pairs_of(bucket_of(tx, "key"));
-  if (left.size() != kKeys / 9) return tl::unexpected(std::to_string(left.size()) + " pairs");
+  if (left.size() != kKeys / 9) return std::unexpected(std::to_string(left.size()) + " pairs");
   return std::stoi(get(bucket_of(tx, "meta"), "index"));
 }
 

@@ -46,14 +46,14 @@ TEST_CASE("a suggestion is copied, compared and passed on with its error") {
   copy = inner.error();
   CHECK(copy == inner.error());
   CHECK(copy != Error{Code::kUnavailable, "in use"});
-  CHECK(fail("db", copy).value() ==
+  CHECK(fail("db", copy).error() ==
         Error{Code::kUnavailable, "db: in use", 0, Suggestion("kill 1")});
   CHECK(Suggestion("").empty());
 }
 
 TEST_CASE("an error is an aggregate") {
   static_assert(std::is_aggregate_v<Error> && std::is_nothrow_move_constructible_v<Error>);
-  CHECK(fail(Code::kNotFound, "x", {}).value() == Error{Code::kNotFound, "x"});
+  CHECK(fail(Code::kNotFound, "x", {}).error() == Error{Code::kNotFound, "x"});
 }
 
 TEST_CASE("fail_errno names subject, text and number and picks the code") {

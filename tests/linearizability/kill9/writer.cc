@@ -57,7 +57,7 @@ void Writer::next() {
 }
 
 void Writer::answered(Result<SharedBytes> response) {
-  auto revision = response ? header_revision(response->view()) : tl::unexpected(response.error());
+  auto revision = response ? header_revision(response->view()) : std::unexpected(response.error());
   if (!revision) {
     idle_ = true;
     return;

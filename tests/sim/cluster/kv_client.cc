@@ -175,7 +175,7 @@ Result<Response> KvClient::read(const Connection& connection, const Request& req
   return cluster_.call<Response>(connection, timeout, [&](server::Server& server, auto done) {
     const auto range = server.store().range(
         {.key = step.key, .range_end = step.range_end, .revision = request.revision});
-    done(range.map([](const mvcc::RangeResult& r) {
+    done(range.transform([](const mvcc::RangeResult& r) {
       return Response{.revision = r.revision, .results = {to_records(r.kvs)}};
     }));
   });

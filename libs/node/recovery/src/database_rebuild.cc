@@ -96,7 +96,7 @@ Result<> DatabaseRebuild::end_bucket() {
     for (const auto& [key, value] : meta_) TRUSS_TRY(builder_->put(key, value));
   }
   TRUSS_TRY(builder_->end_bucket());
-  if (bucket_ + 1 == schema::kBucketCount) return builder_->finish().map([](const auto&) {});
+  if (bucket_ + 1 == schema::kBucketCount) return builder_->finish().transform([](const auto&) {});
   return next_bucket();
 }
 

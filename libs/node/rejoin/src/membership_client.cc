@@ -25,7 +25,7 @@ class GrpcMembershipClient final : public MembershipClient {
 
   Result<std::vector<client::Member>> members() override { return client_->members(); }
   Result<> add(const std::vector<std::string>& peer_urls, bool learner) override {
-    return client_->add_member(peer_urls, learner).map([](std::uint64_t) {});
+    return client_->add_member(peer_urls, learner).transform([](std::uint64_t) {});
   }
   Result<> remove(std::uint64_t id) override { return client_->remove_member(id); }
   Result<> promote(std::uint64_t id) override { return client_->promote_member(id); }

@@ -30,7 +30,7 @@ std::size_t count_responding(const Rejoin::Environment& env,
     queries.members(url, kRejoinQueryTimeout,
                     [id = owners.at(url),
                      answer = std::move(done)](const Result<cluster::PeerMembers>& list) mutable {
-                      answer(list.map([id](const auto&) { return id; }));
+                      answer(list.transform([id](const auto&) { return id; }));
                     });
   };
   // The poll may outlive this call, so its predicate owns its state.

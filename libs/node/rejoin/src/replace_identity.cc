@@ -16,7 +16,7 @@ Result<> Rejoin::begin(bool voter) {
   TRUSS_TRY(make_dirs(env_.files, parent_path(dir_.wal)));
   const bool provided = exists(env_.files, dir_.wal);
   const std::string probe = provided ? join_path(dir_.wal, "repair.tmp") : dir_.wal;
-  TRUSS_TRY(provided ? create_anew(env_.files, probe).map([](const auto&) {})
+  TRUSS_TRY(provided ? create_anew(env_.files, probe).transform([](const auto&) {})
                      : env_.files.make_dir(probe));
   TRUSS_TRY(env_.files.remove(probe));
   TRUSS_TRY(env_.files.open(voter ? dir_.rejoin_as_voter() : dir_.rejoin_as_learner(),

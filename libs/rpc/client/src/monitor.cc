@@ -251,7 +251,7 @@ Error Monitor::reason() const {
   if (!has_failures())
     return {Code::kUnavailable, link_.endpoint() + ": timed out waiting for a response"};
   if (reason_.message.find(dial_address(link_.endpoint())) != std::string::npos) return reason_;
-  return fail(link_.endpoint(), reason_).value();
+  return fail(link_.endpoint(), reason_).error();
 }
 
 }  // namespace truss::client

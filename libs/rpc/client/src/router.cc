@@ -168,7 +168,7 @@ void Router::note_outage() {
     return one.monitor.has_failures() || one.monitor.is_late();
   });
   const std::lock_guard lock(outage_mutex_);
-  outage_ = outage ? no_member().value().message : std::string();
+  outage_ = outage ? no_member().error().message : std::string();
 }
 
 void Router::advance_all() {
@@ -195,7 +195,7 @@ void Router::advance(const CallPtr& call) {
   const auto foreign = [&](const Target& one) { return failed(one) && one.monitor.is_foreign(); };
   if (call->request.ends_with_cluster && std::ranges::all_of(targets_, foreign)) {
     finish(call,
-           {fail(Code::kDataLoss, no_member().value().message +
+           {fail(Code::kDataLoss, no_member().error().message +
                                       "; if the cluster was recovered, create a new client")});
   }
 }

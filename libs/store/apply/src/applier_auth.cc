@@ -33,7 +33,7 @@ struct Execution {
     return AuthResult{};
   }
   Result<AuthResult> operator()(const auth::AuthenticateRequest& r) {
-    return store.authenticate(r, index).map(
+    return store.authenticate(r, index).transform(
         [](std::string token) { return AuthResult{.token = std::move(token)}; });
   }
   Result<AuthResult> operator()(const auth::StatusRequest&) {
@@ -66,7 +66,7 @@ struct Execution {
   Result<AuthResult> operator()(const auth::RoleGetRequest& r) {
     const auto admin = store.is_admin_permitted(by);
     if (!admin && !store.has_role(by.user, r.name)) return Unexpected(admin.error());
-    return store.role_get(r.name).map([](std::vector<schema::Permission> permissions) {
+    return store.role_get(r.name).transform([](std::vector<schema::Permission> permissions) {
       return AuthResult{.permissions = std::move(permissions)};
     });
   }
@@ -79,10 +79,10 @@ struct Execution {
 
  private:
   static Result<AuthResult> done(const Result<>& changed) {
-    return changed.map([] { return AuthResult{}; });
+    return changed.transform([] { return AuthResult{}; });
   }
   static Result<AuthResult> names(Result<std::vector<std::string>> names) {
-    return std::move(names).map(
+    return std::move(names).transform(
         [](std::vector<std::string> list) { return AuthResult{.names = std::move(list)}; });
   }
 };

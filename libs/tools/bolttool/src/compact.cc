@@ -45,7 +45,7 @@ class Copy : public bolt::TreeWalk<Copy> {
     bolt::PageSet seen(view.page_limit);
     Copy copy(view, seen, builder, options);
     copy.visit_subtree(bolt::PageWalk::whole(meta));
-    return copy.status().map([&] { return copy.digest_.value(); });
+    return copy.status().transform([&] { return copy.digest_.value(); });
   }
 
   void visit_page(const bolt::PageRef& page, const bolt::Subtree& at) {

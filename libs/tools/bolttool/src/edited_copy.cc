@@ -7,7 +7,7 @@
 namespace truss::bolttool {
 
 Result<> check_snapshot_hash(FileSystem& fs, const Image& image) {
-  return snap::verify_image(fs, image.path()).map([](const snap::ImageInfo&) {});
+  return snap::verify_image(fs, image.path()).transform([](const snap::ImageInfo&) {});
 }
 
 Result<> check_size_and_hash(FileSystem& fs, const Image& image) {

@@ -156,7 +156,7 @@ Result<SourceImage> write_replayed(FileSystem& fs, const RestoreOptions& options
 
 Result<SourceImage> make_db(FileSystem& fs, const RestoreOptions& options, const std::string& path,
                             const Progress& progress) {
-  if (options.write_db) return options.write_db(path).map([] { return SourceImage(); });
+  if (options.write_db) return options.write_db(path).transform([] { return SourceImage(); });
   return options.replay ? write_replayed(fs, options, path, progress)
                         : copy_image(fs, options, path, progress);
 }

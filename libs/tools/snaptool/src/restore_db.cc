@@ -63,7 +63,7 @@ Result<> erase_unused(const bolt::Tx& tx, const bolt::PageSet& reached, File& so
   const bool walked = tx.meta().freelist == bolt::kNoFreelist;
   TRUSS_ASSIGN(const auto unused, walked ? bolt::UnusedPages(reached, tx.view().page_size)
                                          : bolt::UnusedPages::of_tree(tx.view(), tx.meta()));
-  return unused.erase(source, copy).map([](bool) {});
+  return unused.erase(source, copy).transform([](bool) {});
 }
 
 /// Empties a bucket, or makes it.

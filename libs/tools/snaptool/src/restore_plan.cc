@@ -58,7 +58,7 @@ bool may_resolve_alike(const std::string& a, const std::string& b) {
 Result<std::string> check_advertised(const RestoreOptions& options,
                                      const cluster::InitialCluster& members) {
   if (options.advertise_peer_urls.empty()) return std::string();
-  TRUSS_ASSIGN(const auto advertised, advertised_urls(options).map(cluster::canonical_urls));
+  TRUSS_ASSIGN(const auto advertised, advertised_urls(options).transform(cluster::canonical_urls));
   const auto own = cluster::canonical_urls(members.at(options.name));
   if (advertised == own) return std::string();
   const std::string mismatch = "--initial-advertise-peer-urls " + options.advertise_peer_urls +

@@ -150,15 +150,15 @@ class SnapshotRelay {
   Result<> append(ByteView bytes) {
     const std::uint64_t offset = std::exchange(received_, received_ + bytes.size());
     if (offset == 0 && options_.drop_free_pages && may_hold_deleted_data(bytes)) {
-      TRUSS_ASSIGN(scratch_, options_.scratch_file().map_error(explain));
+      TRUSS_ASSIGN(scratch_, options_.scratch_file().transform_error(explain));
     }
-    return scratch_ ? scratch_->pwrite(bytes, offset).map_error(explain) : forward(bytes);
+    return scratch_ ? scratch_->pwrite(bytes, offset).transform_error(explain) : forward(bytes);
   }
 
   /// `hash` is the verified trailer. It is updated if the snapshot changes.
   Result<> finish(snap::ImageHash& hash, const std::string& from) {
     if (scratch_) {
-      TRUSS_TRY(erase_free_pages(*scratch_, hash).map_error(explain));
+      TRUSS_TRY(erase_free_pages(*scratch_, hash).transform_error(explain));
       std::string chunk(1 << 20, '\0');
       for (std::uint64_t offset = 0; offset < received_; offset += chunk.size()) {
         TRUSS_ASSIGN(const std::size_t got, scratch_->pread(chunk, offset));

@@ -55,7 +55,7 @@ Result<> trim_and_erase(File& file, const std::string& path) {
   TRUSS_ASSIGN(const std::string head, bolt::read_head(file));
   TRUSS_ASSIGN(const auto choice, bolt::choose_meta(head, path));
   TRUSS_TRY(file.truncate(choice.meta.high_water * choice.meta.page_size));
-  return bolt::erase_unused_space(file, path).map([](bool) {});
+  return bolt::erase_unused_space(file, path).transform([](bool) {});
 }
 
 }  // namespace

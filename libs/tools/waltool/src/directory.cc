@@ -53,7 +53,7 @@ Result<bool> may_create_revisions(FileSystem& fs, const WalTail& tail) {
 }
 
 Result<> copy_starting_database(FileSystem& fs, const WalTail& tail, const std::string& copy) {
-  if (!tail.evidence.db) return bolt::DB::open(fs, copy, {}).map([](const auto&) {});
+  if (!tail.evidence.db) return bolt::DB::open(fs, copy, {}).transform([](const auto&) {});
   if (tail.evidence.db_is(DatabaseCondition::kCorrupt))
     return fail(Code::kCorruption, "the database is corrupt");
   TRUSS_ASSIGN(const auto file, fs.open(tail.dir.db, {}));
@@ -104,7 +104,7 @@ Result<std::int64_t> Directory::served_revision(const std::string& scratch) {
                             .and_then([&] { return apply_tail(fs, tail, fs, copy); })
                             .and_then([&] { return read_db(fs, copy); });
   TRUSS_TRY(remove_all(fs, scratch));
-  return replayed.map(current_revision);
+  return replayed.transform(current_revision);
 }
 
 }  // namespace truss::waltool

@@ -216,7 +216,7 @@ struct Work {
   Result<> put_snap(const snap::V2Membership& document, bool replaced) const {
     const std::string path = snap_path(dir, plan.base);
     if (replaced) TRUSS_TRY(rename_over(fs, path, aside(path)));
-    return save_snapshot(fs, names, dir, plan.base, document).map([](const auto&) {});
+    return save_snapshot(fs, names, dir, plan.base, document).transform([](const auto&) {});
   }
 
   /// Makes `db` a database of the new cluster. Returns the membership that it had.
@@ -279,7 +279,7 @@ struct Work {
     TRUSS_TRY(log.put_in_place(kept));
     TRUSS_TRY(move_loss_marker(fs, dir, undo, false));
     TRUSS_TRY(put_snap(document_of(cluster, new_db ? new_db->old : old), undo.replaced_snap));
-    TRUSS_TRY(new_db ? replace_db(kept_db) : change_members(*db).map([](const auto&) {}));
+    TRUSS_TRY(new_db ? replace_db(kept_db) : change_members(*db).transform([](const auto&) {}));
     TRUSS_TRY(rename_first(fs, dir.wal, kSealed, kOpen));
     if (!new_db) return std::vector<std::string>{"kept: " + kept};
     return std::vector<std::string>{"revision: " + std::to_string(new_db->revision),

@@ -46,7 +46,7 @@ Result<> write_salvage_mark(File& file, std::optional<SalvageMark> mark) {
       kSalvageMarkOffset));
   TRUSS_ASSIGN(const std::uint64_t size, file.size());
   if (!snap::has_image_hash(size)) return {};
-  return snap::write_image_hash(file, size - snap::kImageHashBytes).map([](const auto&) {});
+  return snap::write_image_hash(file, size - snap::kImageHashBytes).transform([](const auto&) {});
 }
 
 }  // namespace truss::waltool

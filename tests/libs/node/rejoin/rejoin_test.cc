@@ -34,15 +34,15 @@ class SimMembershipClient final : public MembershipClient {
     return cluster_
         .await<server::ApplyResponse>(
             [&](auto done) { cluster_["a"]->cluster().add(peer_urls, learner, std::move(done)); })
-        .map([](const auto&) {});
+        .transform([](const auto&) {});
   }
   Result<> remove(std::uint64_t id) override {
     TRUSS_TRY(admit());
-    return cluster_.remove("a", raft::NodeId(id)).map([](const auto&) {});
+    return cluster_.remove("a", raft::NodeId(id)).transform([](const auto&) {});
   }
   Result<> promote(std::uint64_t id) override {
     TRUSS_TRY(admit());
-    return cluster_.promote("a", raft::NodeId(id)).map([](const auto&) {});
+    return cluster_.promote("a", raft::NodeId(id)).transform([](const auto&) {});
   }
 
  private:

@@ -19,7 +19,7 @@ class Changes {
     if (c.command == "simple") next = changer.simple(changes);
     if (c.command == "enter-joint") next = changer.enter_joint(auto_leave, changes);
     if (c.command == "leave-joint") next = changer.leave_joint();
-    if (!next && next.error().code == Code::kInvalidArgument) return tl::unexpected(next.error());
+    if (!next && next.error().code == Code::kInvalidArgument) return std::unexpected(next.error());
     if (!next) return next.error().message;
     now_ = *std::move(next);
     return raft::config_text(now_.config) + "\n" +

@@ -207,7 +207,7 @@ Result<bool> Harness::run_threads(const std::vector<Node*>& nodes, std::deque<Me
       return {};
     };
     const std::string header = "> " + id_text(*node) + " processing " + name + " thread\n";
-    if (Result<> done = indented(header, drain); !done) return tl::unexpected(done.error());
+    if (Result<> done = indented(header, drain); !done) return std::unexpected(done.error());
   }
   return worked;
 }
@@ -228,7 +228,7 @@ Result<bool> Harness::stabilize_once(const std::vector<Node*>& nodes) {
       return {};
     };
     const std::string header = "> " + id_text(*node) + " receiving messages\n";
-    if (Result<> done = indented(header, receive); !done) return tl::unexpected(done.error());
+    if (Result<> done = indented(header, receive); !done) return std::unexpected(done.error());
   }
   TRUSS_ASSIGN(const bool appended,
                run_threads(nodes, &Node::append_work, "append", &Harness::process_append_thread));

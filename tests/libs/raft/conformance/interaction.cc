@@ -107,7 +107,7 @@ Result<std::string> Session::handle(const Case& c) {
   const Result<> result = (this->*command->second)(c);
   std::string output = harness_.take_output();
   if (!result) {
-    if (result.error().code != kRefused) return tl::unexpected(result.error());
+    if (result.error().code != kRefused) return std::unexpected(result.error());
     output = harness_.quiet ? result.error().message : output + result.error().message;
     return output;
   }

@@ -80,7 +80,7 @@ TEST_CASE("a member without authentication takes everybody; a wrong password nob
 
   const Error wrong{Code::kInvalidArgument,
                     "etcdserver: authentication failed, invalid user ID or password"};
-  Doorkeeper strict{Result<SharedBytes>(tl::unexpected(wrong))};
+  Doorkeeper strict{Result<SharedBytes>(std::unexpected(wrong))};
   Client stranger(strict.clock, strict.address);
   const auto in = stranger.authenticate("root", "pw");
   REQUIRE_FALSE(in);

@@ -228,7 +228,7 @@ TEST_CASE("a defragmentation leaves readers, writers and content alone") {
   CHECK(f.backend->size_bytes() < size / 4);
   CHECK(f.store->hash_kv(2002).value().hash == hash);
   f.put("more", "1");
-  view = tl::unexpected(Error{});
+  view = std::unexpected(Error{});
   f.reopen();
   CHECK(f.get({.key = "open"}).count == 1);
   CHECK(f.get({.key = "more"}).count == 1);

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <tl/expected.hpp>
+#include <expected>
 #include <utility>
 
 namespace truss {
@@ -81,9 +81,9 @@ struct [[nodiscard]] Error {
 
 /// A value or an Error. No exception crosses a library border.
 template <class T = void>
-using Result = tl::expected<T, Error>;
+using Result = std::expected<T, Error>;
 
-using Unexpected = tl::unexpected<Error>;
+using Unexpected = std::unexpected<Error>;
 
 /// Builds the failing side of any Result: `return fail(Code::kNotFound, "no such bucket: x");`
 [[nodiscard, gnu::cold]] inline Unexpected fail(Code code, std::string message, int sys_errno = 0) {
@@ -117,7 +117,7 @@ std::string_view code_name(Code code);
 #define TRUSS_TRY(expression)                                           \
   do {                                                                  \
     if (auto truss_result_ = (expression); !truss_result_) [[unlikely]] \
-      return ::tl::unexpected(std::move(truss_result_).error());        \
+      return ::std::unexpected(std::move(truss_result_).error());        \
   } while (false)
 
 /// `TRUSS_ASSIGN(auto x, f());` declares or assigns x from f's value, or returns f's error.
@@ -126,5 +126,5 @@ std::string_view code_name(Code code);
 #define TRUSS_ASSIGN_INNER(result, target, expression)  \
   auto result = (expression);                           \
   if (!result) [[unlikely]]                             \
-    return ::tl::unexpected(std::move(result).error()); \
+    return ::std::unexpected(std::move(result).error()); \
   target = *std::move(result)

@@ -151,11 +151,11 @@ class WireSchema::Scan {
   Result<> skip(unsigned wire, int groups) {
     switch (wire) {
       case 0:
-        return varint().map([](std::uint64_t) {});
+        return varint().transform([](std::uint64_t) {});
       case 1:
         return skip_bytes(8);
       case 2:
-        return bytes().map([](ByteView) {});
+        return bytes().transform([](ByteView) {});
       case 3:
         return skip_group(groups + 1);
       case 5:

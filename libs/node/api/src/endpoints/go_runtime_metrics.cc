@@ -52,7 +52,7 @@ void add_uncounted(MetricsText& out) {
 }  // namespace
 
 void add_go_runtime(MetricsText& out, const ProcessStats& process, ProcessLimits limits) {
-  out.gauge("go_info", "Information about the Go environment.", 1, {{"version", "none (C++20)"}});
+  out.gauge("go_info", "Information about the Go environment.", 1, {{"version", "none (C++23)"}});
   out.gauge("go_goroutines", "Number of threads in this process. Truss has no goroutines.",
             static_cast<double>(process.threads));
   out.gauge("go_threads", "Number of threads in this process.",

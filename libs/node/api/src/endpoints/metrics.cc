@@ -110,7 +110,7 @@ void add_identity(MetricsText& out, const Context& context, const server::Status
   out.gauge("etcd_server_go_version",
             "Which Go version server is running with. 1 for 'server_go_version' label with current "
             "version.",
-            1, {{"server_go_version", "none (C++20)"}});
+            1, {{"server_go_version", "none (C++23)"}});
   if (s.cluster_version.empty()) return;
   const std::string version = s.cluster_version.substr(0, s.cluster_version.rfind('.'));
   out.gauge("etcd_cluster_version",

@@ -106,7 +106,7 @@ class RangeStreamCall final : public net::StreamHandler,
   void ask() {
     range_.unary(info_, serialize(request_),
                  [self = shared_from_this()](Result<SharedBytes> answer) {
-                   self->post([self, chunk = answer.map([&](const SharedBytes& response) {
+                   self->post([self, chunk = answer.transform([&](const SharedBytes& response) {
                      return self->take(response.view());
                    })]() mutable {
                      chunk ? self->send(*std::move(chunk)) : self->finish(std::move(chunk).error());

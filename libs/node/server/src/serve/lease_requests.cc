@@ -261,7 +261,7 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
     p_.proposer.propose(
         Op::kLeaseCheckpoint, body,
         [ttl, once = std::move(respond)](const Result<ApplyResponse>& cleared) mutable {
-          once(cleared.map([ttl](const ApplyResponse&) { return ttl; }));
+          once(cleared.transform([ttl](const ApplyResponse&) { return ttl; }));
         });
   });
 }
@@ -278,7 +278,7 @@ void LeaseRequests::time_to_live(std::int64_t id, bool keys, LeaseCallback done)
     member_.env.queries.lease_time_to_live(
         url, id, keys, timeout,
         [answer = std::move(answer)](Result<cluster::PeerLease> lease) mutable {
-          answer(std::move(lease).map(info_of));
+          answer(std::move(lease).transform(info_of));
         });
   };
   question.final_here = final_local_error;

@@ -144,7 +144,7 @@ void RenewalForwarder::finish_batch(std::vector<Renewal> renewals, const Result<
     if (ttls && (*ttls)[i] <= kRenewalUndecided) {
       undecided_.push_back(std::move(renewals[i]));
     } else {
-      renewals[i].done(ttls.map([i](const RenewalBatch& all) { return all[i]; }));
+      renewals[i].done(ttls.transform([i](const RenewalBatch& all) { return all[i]; }));
     }
   }
 }

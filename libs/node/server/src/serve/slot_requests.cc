@@ -7,7 +7,7 @@ namespace truss::server {
 
 void SlotRequests::hashes(std::int64_t revision, ResponseCallback<SlotHashes> done) {
   executor_.post([this, revision, done = std::move(done)]() mutable {
-    done(find(revision).map([this](SlotHashes found) {
+    done(find(revision).transform([this](SlotHashes found) {
       found.started = started_;
       return found;
     }));

@@ -4,7 +4,7 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <tl/expected.hpp>
+#include <expected>
 #include <vector>
 
 #include "truss/common/error.h"
@@ -19,7 +19,7 @@
 namespace truss::raft {
 
 /// An input was taken, or why not.
-using StepResult = tl::expected<void, Refusal>;
+using StepResult = std::expected<void, Refusal>;
 
 /// A founding member; `context` goes into its AddNode entry (etcd: the member as JSON).
 struct Peer {

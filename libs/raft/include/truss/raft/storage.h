@@ -2,7 +2,7 @@
 
 #include <cstdint>
 #include <span>
-#include <tl/expected.hpp>
+#include <expected>
 #include <vector>
 
 #include "truss/raft/entry_ring.h"
@@ -18,7 +18,7 @@ enum class StorageError : std::uint8_t {
 };
 
 template <class T>
-using StorageResult = tl::expected<T, StorageError>;
+using StorageResult = std::expected<T, StorageError>;
 
 /// The durable (or soon durable) part of the log as the core reads it. The core never writes it:
 /// its owner stores what Ready hands out.

@@ -148,7 +148,7 @@ void Backend::Impl::erase_step(MonoTime deadline) {
   using enum bolt::OnlineErasure::Status;
   drop_file_view();
   const auto status = defragmentation->erasure->step(*db);
-  if (!status || *status == kDone) return end_defragmentation(status.map([](auto) {}));
+  if (!status || *status == kDone) return end_defragmentation(status.transform([](auto) {}));
   if (*status == kBlocked && clock.now() >= deadline) {
     return end_defragmentation(fail(Code::kUnavailable,
                                     "cannot erase deleted data that a snapshot transfer or a long "

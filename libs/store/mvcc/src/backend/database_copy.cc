@@ -32,7 +32,7 @@ Result<bool> DatabaseCopy::step() {
   const std::uint64_t before = std::exchange(pages_written_, source_.stats().pages_written);
   const std::uint64_t added = (pages_written_ - before) * source_.page_size();
   TRUSS_ASSIGN(next_key_, copy_pairs(*keys, next_key_, kCopyStepBytes + 4 * added));
-  if (!next_key_.empty()) return write_back().map([] { return false; });
+  if (!next_key_.empty()) return write_back().transform([] { return false; });
   TRUSS_TRY(builder_.end_bucket());
   TRUSS_TRY(copy_other_buckets(tx));
   TRUSS_ASSIGN(meta_, builder_.finish());

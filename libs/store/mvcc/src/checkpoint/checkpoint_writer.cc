@@ -209,7 +209,7 @@ class CheckpointWriter::Impl {
 
   /// Returns whether leaves remain to be described.
   Result<bool> update() {
-    if (is_too_small()) return clear().map([] { return false; });
+    if (is_too_small()) return clear().transform([] { return false; });
     // Only a complete walk prunes the catalog, and under heavy writes no walk may complete.
     if (catalog_.file_bytes() > p_.backend.size_bytes()) TRUSS_TRY(clear());
     if (!exists(p_.fs, checkpoint_marker(p_.dir))) TRUSS_TRY(start_over());
@@ -220,7 +220,7 @@ class CheckpointWriter::Impl {
     TRUSS_TRY(remove_forgotten());
     old_leaf_bytes_ = catalog_.prune() * page_size_;
     if (old_leaf_bytes_ > 0) return true;
-    return remove_forgotten().map([] { return false; });
+    return remove_forgotten().transform([] { return false; });
   }
 
   /// Returns whether the walk has reached the end of the bucket.
@@ -266,7 +266,7 @@ class CheckpointWriter::Impl {
     old_leaf_bytes_ = p_.backend.size_bytes();
     TRUSS_TRY(clear());
     if (!exists(p_.fs, p_.dir)) TRUSS_TRY(p_.fs.make_dir(p_.dir));
-    return create_anew(p_.fs, checkpoint_marker(p_.dir)).map([](const auto&) {});
+    return create_anew(p_.fs, checkpoint_marker(p_.dir)).transform([](const auto&) {});
   }
 
   Result<> clear() {

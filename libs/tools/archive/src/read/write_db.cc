@@ -31,7 +31,7 @@ class KeyCounter final : public BaseBackupVisitor {
   }
   Result<> on_pair(ByteView key, ByteView value) override {
     if (!in_keys_) return {};
-    return event_of_pair(key, value).map([&](const Event& event) { add(event); });
+    return event_of_pair(key, value).transform([&](const Event& event) { add(event); });
   }
   void add(const Event& event) {
     if (event.kv.key.empty()) return;  // The record of a bumped revision has no key.

@@ -242,7 +242,7 @@ Result<AwsCredentials> AwsCredentialChain::of_container(const std::string& url) 
   if (token.empty()) token = host_.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
   HttpRequest request{.url = url, .idle_timeout = kLocalTimeout, .direct = true};
   if (!token.empty()) request.headers = {"Authorization: " + token};
-  return fetch(request).map(credentials_in_json);
+  return fetch(request).transform(credentials_in_json);
 }
 
 Result<AwsCredentials> AwsCredentialChain::of_instance(const AwsSettings& settings) {
@@ -264,7 +264,7 @@ Result<AwsCredentials> AwsCredentialChain::of_instance(const AwsSettings& settin
   const auto role = fetch(request);
   if (!role) return Unexpected(token ? role.error() : token.error());
   request.url += role->substr(0, role->find('\n'));
-  return fetch(request).map(credentials_in_json);
+  return fetch(request).transform(credentials_in_json);
 }
 
 Result<std::string> AwsCredentialChain::fetch(HttpRequest request) {

@@ -45,7 +45,7 @@ struct S3Failure : Error {
   S3Failure(Error error, long http_status = 0) : Error(std::move(error)), status(http_status) {}
   long status;
 };
-using S3Result = tl::expected<HttpResponse, S3Failure>;
+using S3Result = std::expected<HttpResponse, S3Failure>;
 
 /// Sends signed requests to one bucket. It retries transient errors, follows the bucket to its
 /// region, renews rejected credentials, and signs with the server's time if the local clock is

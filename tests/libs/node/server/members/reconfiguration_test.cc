@@ -260,7 +260,7 @@ TEST_CASE("a member is removed through one that has still to hear of it") {
   std::optional<Result<>> removed;
   cluster[behind]->cluster().remove(
       std::get<MembersResult>(added->result).changed.id,
-      [&](const Result<ApplyResponse>& r) { removed = r.map([](const auto&) {}); });
+      [&](const Result<ApplyResponse>& r) { removed = r.transform([](const auto&) {}); });
   cluster.world.run_for(std::chrono::milliseconds(300));
   CHECK(!removed);
   cluster[behind].apply_thread().hang(false);

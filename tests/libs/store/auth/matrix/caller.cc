@@ -194,7 +194,7 @@ class FirstMessage final : public net::ClientStreamHandler {
  public:
   void on_message(SharedBytes message) override { first.set(std::move(message)); }
   void on_done(const Error& status, const net::Metadata&) override {
-    first.set(tl::unexpected(status));
+    first.set(std::unexpected(status));
   }
   Promise<Result<SharedBytes>> first;
 };
@@ -208,7 +208,7 @@ class FirstLine final : public net::HttpResponseHandler {
   }
   void on_end(Result<void> how) override {
     if (how) return first.set(response_);
-    first.set(tl::unexpected(how.error()));
+    first.set(std::unexpected(how.error()));
   }
   Promise<Result<net::HttpResponse>> first;
 
