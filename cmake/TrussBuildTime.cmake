@@ -9,7 +9,7 @@ set(TRUSS_WARM_TARGETS truss_tool truss_walctl_commands truss_snapctl_commands t
 
 set(TRUSS_COMMON_HEADERS <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <cstdint> <cstring> <deque>
   <functional> <future> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <string_view> <thread> <utility> <variant>
-  <vector> <expected> <absl/functional/any_invocable.h> <absl/container/flat_hash_map.h> <absl/container/inlined_vector.h>)
+  <vector> <absl/functional/any_invocable.h> <absl/container/flat_hash_map.h> <absl/container/inlined_vector.h>)
 
 # Lists the targets below `directory` that compile Truss's sources.
 function(truss_compiled_targets out directory)

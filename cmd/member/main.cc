@@ -120,7 +120,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
         member::refusal(fail_errno("--memory-mlock: cannot lock memory (raise the limit "
                                    "with ulimit -l or systemd's LimitMEMLOCK=)",
                                    errno)
-                            .value()));
+                            .error()));
   }
   auto started = start(discovery, options, restarted, inputs, logger);
   if (!started) {

@@ -164,7 +164,8 @@ Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& arg
       .name = args.file, .skip_hash_check = args.skip_hash_check, .files_only = true};
   TRUSS_ASSIGN(auto file, open_source(session, args.place, source, console));
   return file.if_unchanged(snaptool::hash_kv(file.tx(), args.revision))
-      .transform_error([&](const Error& error) { return about_file(session.files, error, file.path()); });
+      .transform_error(
+          [&](const Error& error) { return about_file(session.files, error, file.path()); });
 }
 
 int hash_kv(Session& session, const InspectArguments& args, tool::Console& console) {
@@ -407,7 +408,8 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
               "exit with code 1 if the backup archive was last updated longer ago than this, or if "
               "its last update is dated in the future",
               [args](const std::string& text) {
-                return archive::parse_period(text).transform([&](Duration age) { args->max_age = age; });
+                return archive::parse_period(text).transform(
+                    [&](Duration age) { args->max_age = age; });
               })
       .exit_code(tool::kFoundWrong,
                  "status: the backup archive has a problem or is older than --max-age")

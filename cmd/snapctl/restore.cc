@@ -135,7 +135,8 @@ Result<snaptool::Restored> restore_member(Session& session, const RestoreArgumen
   if (args.dry_run) {
     const std::string scratch = args.place.host(session).scratch_path();
     return snaptool::preview_restore(session.files, member, scratch, bar.sink())
-        .transform_error([&](const Error& error) { return about_scratch(session, error, scratch); });
+        .transform_error(
+            [&](const Error& error) { return about_scratch(session, error, scratch); });
   }
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});

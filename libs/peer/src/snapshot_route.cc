@@ -77,7 +77,7 @@ class WholeSnapshot final : public std::enable_shared_from_this<WholeSnapshot> {
   }
 
   void write(ByteView piece) {
-    if (!db_) return not_saved(DefaultMember::no_data().value());
+    if (!db_) return not_saved(DefaultMember::no_data().error());
     if (const auto done = db_->write(piece); !done) not_saved(done.error());
   }
 

@@ -120,7 +120,7 @@ Result<> LogDirectory::save_snapshot(const raft::Snapshot& snapshot) {
   if (const Result<> saved = snapshots_.save(snapshot); !saved) {
     const Unexpected failure = fail(
         "cannot save the snapshot at index " + std::to_string(meta.index.value()), saved.error());
-    if (!is_shortage(saved.error())) process_.fatal(failure.value().message);
+    if (!is_shortage(saved.error())) process_.fatal(failure.error().message);
     return failure;
   }
   wal_->save_snapshot({meta.index, meta.term}, &meta.conf_state);

@@ -96,7 +96,7 @@ net::ClientStream Link::open(std::string_view path,
                              const net::CallOptions& options) {
   if (const std::lock_guard lock(channel_mutex_); channel_ != nullptr)
     return channel_->open(path, std::move(handler), options);
-  handler->on_done(client_closed().value(), {});
+  handler->on_done(client_closed().error(), {});
   return {};
 }
 

@@ -77,7 +77,7 @@ struct Contender {
     if (options.canceled && options.canceled())
       return fail(Code::kCanceled, "the wait for " + truss::quoted(name) + " was canceled");
     if (keeper.remaining() == Duration::zero())
-      return router.explain(lock_lost(keeper.lock_key()).value());
+      return router.explain(lock_lost(keeper.lock_key()).error());
     if (router.loop().now() < deadline) return {};
     return router.explain(
         {Code::kDeadlineExceeded, "timed out waiting for " + truss::quoted(name)});

@@ -139,7 +139,7 @@ Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, By
     if (coverage != nullptr)
       coverage->add_note("revisions, and leases older than the WAL, are unknown: " +
                          past.error().message);
-    past.emplace();
+    past = history::History{};
   }
   KeyRecords records;
   if (const auto id = past->keys.find(key))

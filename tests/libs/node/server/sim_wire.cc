@@ -187,7 +187,7 @@ Result<bool> Wire::move_piece(Transfer& t) {
   }
   if (connects && !connects(t.from, t.to, true)) return fail(Code::kUnavailable, "cut off");
   if (refuse_) return fail(Code::kFailedPrecondition, "refused");
-  if (t.verdict) return *t.verdict ? (*t.verdict)->map([] { return false; }) : true;
+  if (t.verdict) return *t.verdict ? (*t.verdict)->transform([] { return false; }) : true;
   if (!t.target) {
     TRUSS_ASSIGN(t.target, to->transport->receive_database());
     t.target->watch(to->transport->local().watch_database());

@@ -5,8 +5,9 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <expected>
 #include <utility>
+
+#include "truss/common/expected.h"
 
 namespace truss {
 
@@ -117,14 +118,14 @@ std::string_view code_name(Code code);
 #define TRUSS_TRY(expression)                                           \
   do {                                                                  \
     if (auto truss_result_ = (expression); !truss_result_) [[unlikely]] \
-      return ::std::unexpected(std::move(truss_result_).error());        \
+      return ::std::unexpected(std::move(truss_result_).error());       \
   } while (false)
 
 /// `TRUSS_ASSIGN(auto x, f());` declares or assigns x from f's value, or returns f's error.
 #define TRUSS_ASSIGN(target, expression) \
   TRUSS_ASSIGN_INNER(TRUSS_CONCAT(truss_result_, __LINE__), target, expression)
-#define TRUSS_ASSIGN_INNER(result, target, expression)  \
-  auto result = (expression);                           \
-  if (!result) [[unlikely]]                             \
+#define TRUSS_ASSIGN_INNER(result, target, expression)   \
+  auto result = (expression);                            \
+  if (!result) [[unlikely]]                              \
     return ::std::unexpected(std::move(result).error()); \
   target = *std::move(result)

@@ -220,7 +220,8 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
         id, [self = shared_from_this(), header, id, &slot](Result<std::int64_t> ttl) {
           // As in etcd, a lease that does not exist gets a TTL of 0 instead of an error.
           if (!ttl && mvcc::errors::is(ttl.error(), mvcc::errors::lease_not_found())) ttl = 0;
-          self->complete(slot, ttl.transform([&](auto left) { return encode_id_ttl(header, id, left); }));
+          self->complete(slot,
+                         ttl.transform([&](auto left) { return encode_id_ttl(header, id, left); }));
         });
   }
 

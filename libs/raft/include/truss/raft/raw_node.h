@@ -4,10 +4,10 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <expected>
 #include <vector>
 
 #include "truss/common/error.h"
+#include "truss/common/expected.h"
 #include "truss/common/log.h"
 #include "truss/common/random.h"
 #include "truss/raft/config.h"

@@ -2,9 +2,9 @@
 
 #include <cstdint>
 #include <span>
-#include <expected>
 #include <vector>
 
+#include "truss/common/expected.h"
 #include "truss/raft/entry_ring.h"
 #include "truss/raft/types.h"
 

@@ -148,7 +148,7 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   if (!event) return {};
   work_ += record.value.size() / kBytesPerWork;
   bytes_ += record.value.size();
-  return event->map([](const Event&) {});  // Keeps only an error.
+  return event->transform([](const Event&) {});  // Keeps only an error.
 }
 
 /// Adds an event to the replay group, or ends its response if the event's revision does not fit.

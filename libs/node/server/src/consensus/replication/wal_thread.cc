@@ -267,7 +267,7 @@ Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
     const Unexpected failure = fail(
         "cannot save the snapshot at index " + std::to_string(meta.index.value()), saved.error());
     if (owner_.env.reserve == nullptr || !is_out_of_space(saved.error())) {
-      process_.fatal(failure.value().message);
+      process_.fatal(failure.error().message);
     }
     return failure;
   }
