@@ -77,7 +77,8 @@ if(TRUSS_CLIENT)
     target_compile_definitions(PkgConfig::cares INTERFACE CARES_NO_DEPRECATED)
   endif()
   # RapidJSON 1.1.0 has an ill-formed assignment operator in a template, which Truss never instantiates.
-  target_compile_options(truss_rapidjson INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-template-body>)
+  target_compile_options(truss_rapidjson INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-template-body>
+    "$<$<CXX_COMPILER_ID:Clang>:-fdelayed-template-parsing;-Wno-delayed-template-parsing-in-cxx20>")
   target_compile_definitions(truss_asio INTERFACE
     ASIO_STANDALONE ASIO_SEPARATE_COMPILATION ASIO_NO_DEPRECATED
     # Private names keep the linker from mixing these headers' code with an application's own Asio or Beast.

@@ -71,7 +71,7 @@ int follow(const Session& session, tool::Console& console, TopSource& source,
 int run_top(Session& session, tool::Console& console) {
   const TopOptions& options = session.top;
   if (options.once && options.follow)
-    return failed(console, usage("--once and --follow cannot be used together").value());
+    return failed(console, usage("--once and --follow cannot be used together").error());
   auto endpoint = options.member.endpoint(options.member.endpoints());
   if (!endpoint) return failed(console, endpoint.error());
   TopSource source(session.files, session.clock, *std::move(endpoint));

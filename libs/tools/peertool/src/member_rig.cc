@@ -252,7 +252,7 @@ class MemberRig final : public LinkRig {
   Result<cluster::PeerMembers> ask_members() {
     using Members = cluster::PeerMembers;
     return ask<Members>([this](auto done) {
-      queries_->members(target_url_, 1s, [done](Result<Members> got) {
+      queries_->members(target_url_, 1s, [done](Result<Members>&& got) {
         if (got && got->members.size() < 2)
           got = fail(Code::kUnavailable,
                      "the server started by --against does not yet list both itself and peerbench "

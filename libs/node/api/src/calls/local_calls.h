@@ -34,7 +34,7 @@ class LocalCalls {
   /// Like call(), but an error keeps its code.
   template <class Response, class Request, class Then>
   void call_exact(std::string_view path, const Request& request, Then then) const {
-    ask(path, serialize(request), [then = std::move(then)](Result<SharedBytes> answer) mutable {
+    ask(path, serialize(request), [then = std::move(then)](Result<SharedBytes>&& answer) mutable {
       if (!answer) return then(Result<Response>(Unexpected(std::move(answer).error())));
       then(Result<Response>(parse<Response>(answer->view())));
     });

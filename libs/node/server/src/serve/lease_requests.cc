@@ -172,9 +172,10 @@ void LeaseRequests::renew_for_peer(std::int64_t id, TtlCallback done) {
 void LeaseRequests::renew_batch_for_peer(ByteView request, cluster::ExtensionReply reply) {
   auto ids = decode_renewal_batch(request);
   if (!ids || ids->empty()) return reply(fail(Code::kInvalidArgument, "malformed lease renewals"));
-  OnceCallback<RenewalBatch> respond([reply = std::move(reply)](Result<RenewalBatch> ttls) mutable {
-    reply(ttls ? encode_renewal_batch(*ttls) : std::string());
-  });
+  OnceCallback<RenewalBatch> respond(
+      [reply = std::move(reply)](const Result<RenewalBatch>& ttls) mutable {
+        reply(ttls ? encode_renewal_batch(*ttls) : std::string());
+      });
   p_.executor.post([this, ids = *std::move(ids), respond = std::move(respond)]() mutable {
     renew_batch_here(ids, std::move(respond));
   });

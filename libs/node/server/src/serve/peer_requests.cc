@@ -39,7 +39,7 @@ PeerVersions PeerRequests::versions() const {
 
 void PeerRequests::lease_time_to_live(std::int64_t id, bool keys, Done<cluster::PeerLease> done) {
   p_.leases.time_to_live_for_peer(
-      id, keys, [id, done = std::move(done)](Result<lease::LeaseInfo> l) mutable {
+      id, keys, [id, done = std::move(done)](Result<lease::LeaseInfo>&& l) mutable {
         if (!l) return done(Unexpected(l.error()));
         done(cluster::PeerLease{id, l->remaining_ttl, l->granted_ttl, std::move(l->keys)});
       });

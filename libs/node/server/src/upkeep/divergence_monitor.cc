@@ -195,7 +195,7 @@ void DivergenceMonitor::compare(const SharedRound& round, Result<SlotHashes> own
   round->searched = slots_to_search(round->differing.size(), store_.live_keys());
   SlotKeysRequest request{round->revision, round->differing};
   request.slots.resize(round->searched);
-  slots_.keys(request, continue_on(executor_, [this, round, request](Result<SlotKeys> keys) {
+  slots_.keys(request, continue_on(executor_, [this, round, request](Result<SlotKeys>&& keys) {
                 // An error means that the revision was compacted. The next round then uses the
                 // compaction's revision.
                 if (keys) request_keys(round, request, *std::move(keys));
