@@ -13,8 +13,6 @@ export CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(build_jobs 2>/
 # checkouts in different folders share what was compiled
 export CCACHE_BASEDIR=$TRUSS_ROOT CCACHE_NOHASHDIR=1
 
-say() { printf '%s\n' "truss: $*" >&2; }
-
 # help_if_asked ARGUMENTS...: for -h and --help, prints the comment at the head of the script and ends it
 help_if_asked() {
   case ${1:-} in -h | --help) sed -n '1d; /^#/!q; s/^# \?//p' "scripts/${0##*/}"; exit 0 ;; esac
@@ -76,7 +74,7 @@ oracle() {
   source scripts/lib/debian.sh
   rm -rf "$dir/root"
   { have apt-get && use_debian "$dir/apt" "$(own_arch)" && unpack_debian "$dir/deb" "$dir/root" etcd-server etcd-client; } ||
-    "$(test_python)" scripts/lib/download-etcd "$(own_arch)" "$dir/root" || return 1
+    python3 scripts/lib/download-etcd "$(own_arch)" "$dir/root" || return 1
   "$dir/root/usr/bin/etcd" --version >/dev/null || { rm -rf "$dir/root"; return 1; }
 }
 

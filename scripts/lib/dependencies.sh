@@ -1,9 +1,13 @@
 # Bash functions that provide compilers, libraries and test tools. common.sh sources this file.
 # The system's packages come first. Where they are missing or too old, conda-forge environments below build/conda replace them:
-# "build" has the compiler and the libraries, and "run" and "test" have the programs that the scripts and the tests start.
+# "build" has the compiler and the libraries, and "run", "test" and "python" have the programs that the scripts and the tests start.
 # TRUSS_CONDA=1 selects conda-forge even if the system's packages would do.
+# The compiler, CMake and Python are those in PATH, which may be newer than the distribution's. Python packages come from PyPI.
 CONDA_ROOT=$TRUSS_ROOT/build/conda
+VENV=$TRUSS_ROOT/build/python
 CMAKE_MINIMUM=$(sed -n 's/^cmake_minimum_required(VERSION \([0-9.]*\).*/\1/p' "$TRUSS_ROOT/CMakeLists.txt")
+
+say() { printf '%s\n' "truss: $*" >&2; }
 
 # listed FILE KIND...: prints the package names of these kinds in FILE.
 listed() {
@@ -41,16 +45,16 @@ missing_packages() {
 }
 
 # install_with_apt KIND...: installs the missing Debian packages of these kinds. It fails, and installs nothing, on a system
-# without apt, without root, or with packages that are too old.
+# without apt, without root, or with libraries that are older than Debian 12's.
 install_with_apt() {
   local missing offered
   have apt-get dpkg-query || return 1
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
   can_be_root && as_root apt-get update -qq || return 1
-  # The version of CMake shows the age of the distribution.
-  offered=$(LC_ALL=C apt-cache policy cmake | sed -n 's/^ *Candidate: //p')
-  at_least "$offered" "$CMAKE_MINIMUM" || return 1
+  # The version of glibc shows the age of the distribution. Debian 12 has 2.36.
+  offered=$(LC_ALL=C apt-cache policy libc6 | sed -n 's/^ *Candidate: //p')
+  at_least "$offered" 2.36 || return 1
   say "installing: ${missing[*]}"
   as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
@@ -98,6 +102,7 @@ use_environments() {
   fi
   ! in_use test || PATH=$CONDA_ROOT/test/bin:$PATH:$CONDA_ROOT/test/sbin
   ! in_use run || PATH=$PATH:$CONDA_ROOT/run/bin
+  [ ! -f "$VENV/truss-packages" ] || PATH=$VENV/bin:$PATH
 }
 
 # configured PRESET: succeeds if the preset was configured after the list of dependencies last changed.
@@ -105,8 +110,13 @@ configured() { [ "build/$1/build.ninja" -nt cmake/TrussPackages.cmake ]; }
 
 # system_shortfall: prints in one line why the system cannot build Truss, or nothing if it can.
 system_shortfall() {
-  local program absent=() version
+  local program absent=() version minimum
   for program in "${CC:-cc}" "${CXX:-c++}" cmake ninja pkg-config; do have "${program%% *}" || absent+=("$program"); done
+  # Configuring also checks the compiler, but an outdated CMake would hide that result.
+  if version=$(${CXX:-c++} -dumpversion 2>/dev/null); then
+    minimum=$(sed -n 's/.*truss_check_dependency(GCC \([0-9]*\) .*/\1/p' "$TRUSS_ROOT/cmake/TrussPackages.cmake")
+    at_least "$version" "$minimum" || absent+=("GCC >= $minimum (${CXX:-c++} is version $version)")
+  fi
   if have cmake; then
     version=$(cmake --version | sed -n '1s/.* version //p')
     at_least "$version" "$CMAKE_MINIMUM" || absent+=("cmake >= $CMAKE_MINIMUM (found $version)")
@@ -120,12 +130,21 @@ system_shortfall() {
   fi
 }
 
-# reset_moved_builds: makes CMake configure the build directories again that were moved or copied. They name the old checkout's files.
-reset_moved_builds() {
-  local cache
+# reset_stale_builds: makes CMake configure the build directories again that were moved or copied, or that an outdated CMake
+# configured. They name the old checkout's files, or the old toolchain.
+reset_stale_builds() {
+  local cache version
   for cache in build/*/CMakeCache.txt; do
-    [ -f "$cache" ] && [ ! "$(sed -n 's/^CMAKE_CACHEFILE_DIR:INTERNAL=//p' "$cache")" -ef "${cache%/*}" ] || continue
-    say "${cache%/*} was configured in another location, so it will be built again"
+    [ -f "$cache" ] || continue
+    version=$(sed -n 's/^CMAKE_CACHE_\(MAJOR\|MINOR\|PATCH\)_VERSION:INTERNAL=//p' "$cache")
+    version=${version//$'\n'/.}
+    if [ ! "$(sed -n 's/^CMAKE_CACHEFILE_DIR:INTERNAL=//p' "$cache")" -ef "${cache%/*}" ]; then
+      say "${cache%/*} was configured in another location, so it will be built again"
+    elif ! at_least "$version" "$CMAKE_MINIMUM"; then
+      say "${cache%/*} was configured by CMake $version, so it will be built again"
+    else
+      continue
+    fi
     rm -f "$cache" "${cache%/*}/build.ninja"
   done
 }
@@ -136,7 +155,7 @@ provide_build() {
   [ "$(uname -s)" = Linux ] || { say "Truss builds and runs only on Linux; use a Linux container or virtual machine"; exit 2; }
   mkdir -p build 2>/dev/null && [ -w build ] ||
     { say "cannot write to $TRUSS_ROOT/build; change its owner, or clone Truss into a directory that you own"; exit 2; }
-  reset_moved_builds
+  reset_stale_builds
   if [ "${TRUSS_CONDA:-0}" = 0 ] && ! in_use build; then
     install_with_apt build run "$@" || true
     shortfall=$(system_shortfall)
@@ -160,22 +179,47 @@ provide_client() {
   have etcdctl openssl || { create_environment run && use_environments; } || true
 }
 
-# system_runs_tests: succeeds if the system has the programs and Python modules that the tests use.
-system_runs_tests() {
-  have curl jq openssl xz && "$(test_python)" -c 'import sys, grpc, pytest; sys.exit(sys.version_info < (3, 10))' 2>/dev/null
+# new_python: prints a Python that is not older than .python-version.
+new_python() {
+  local minimum program
+  minimum=$(<"$TRUSS_ROOT/.python-version")
+  for program in python3 "python$minimum"; do
+    at_least "$("$program" -V 2>/dev/null | sed 's/^Python //')" "$minimum" && command -v "$program" && return 0
+  done
+  return 1
 }
 
-# test_python: prints the Python that runs the end-to-end tests. Debian's pytest belongs to the system's Python, which may not be the
-# first one in PATH.
-test_python() {
-  if ! in_use test && [ -x /usr/bin/pytest-3 ]; then echo /usr/bin/python3; else echo python3; fi
+# python_stamp: prints all that build/python depends on. It includes the path, because a virtual environment cannot be moved.
+python_stamp() { echo "$VENV" && cat "$TRUSS_ROOT/.python-version" "$TRUSS_ROOT/tests/requirements.txt"; }
+
+venv_is_current() { [ -x "$VENV/bin/python3" ] && [ "$(cat "$VENV/truss-packages" 2>/dev/null)" = "$(python_stamp)" ]; }
+
+create_venv() {
+  local python
+  rm -rf "$VENV"
+  hash -r
+  python=$(new_python) || { create_environment python && python=$CONDA_ROOT/python/bin/python3; } ||
+    { say "the tests need Python $(<"$TRUSS_ROOT/.python-version"); install it, or install micromamba to get it from conda-forge"; return 1; }
+  say "installing tests/requirements.txt in build/python"
+  { "$python" -m venv "$VENV" && "$VENV/bin/python3" -m pip install --only-binary grpcio -r "$TRUSS_ROOT/tests/requirements.txt"; } \
+    >"$VENV.log" 2>&1 </dev/null ||
+    { tail -n 20 "$VENV.log" >&2; say "could not create build/python; fix the error in build/python.log, and run this command again"; return 1; }
+  python_stamp >"$VENV/truss-packages"
+}
+
+# provide_python: makes python3 the Python of build/python, which has the packages of tests/requirements.txt.
+provide_python() {
+  # ctest starts several end-to-end tests at once, so only the holder of the lock creates the environment.
+  venv_is_current || (mkdir -p "${VENV%/*}" && exec 9>"$VENV.lock" && flock 9 && { venv_is_current || create_venv; }) || return 1
+  use_environments
 }
 
 # provide_tests: provides what the build and the tests need. A test that still lacks something is skipped.
 provide_tests() {
   provide_build test
-  if in_use test || ! system_runs_tests; then
+  if in_use test || ! have curl flock jq openssl xz; then
     create_environment test && use_environments ||
-      say "the tests that need Python, pytest, grpcio, curl, jq or openssl are skipped where these are missing; micromamba can provide them"
+      say "the tests that need curl, flock, jq, openssl or xz are skipped where these are missing; micromamba can provide them"
   fi
+  provide_python || say "the end-to-end tests will be skipped"
 }

@@ -6,7 +6,7 @@ source "$(dirname "$0")/../scripts/isolated.sh"
 source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need skopeo umoci file
-here=$TRUSS_SOURCE/tests/packaging image=$1
+here=$TRUSS_SOURCE/tests/packaging image=$1 python=$TRUSS_SOURCE/build/python/bin/python3
 name=$(tar -xOf "$image" index.json | grep -om 1 'localhost/truss:[0-9.]*' | head -n 1)
 
 unpack() { skopeo copy -q --override-arch "$1" "oci-archive:$image" "oci:$WORK/oci:$1" && umoci unpack --image "$WORK/oci:$1" "$WORK/$1"; }
@@ -18,7 +18,7 @@ for pair in amd64:x86-64 arm64:aarch64; do
 done
 
 # containers MANIFEST COMMAND...
-containers() { unshare --net --mount /usr/bin/python3 "$here/containers.py" "$WORK/$(dpkg --print-architecture)" "$name" "$WORK" "$@"; }
+containers() { unshare --net --mount "$python" "$here/containers.py" "$WORK/$(dpkg --print-architecture)" "$name" "$WORK" "$@"; }
 block guides/containers compose.yaml >"$WORK/compose.yaml"
 block guides/kubernetes truss.yaml >"$WORK/truss.yaml"
 check "certificates are made" env -C "$WORK" bash -ec \
@@ -48,7 +48,7 @@ check "kubeadm: with its data" says hello in_pod get greeting
 # replaces the bucket, and a probe waits for the first base.
 mkdir -p "$WORK/etc/truss"
 "$TRUSS_BIN/snapctl" keygen "$WORK/etc/truss/archive.key" >/dev/null
-block guides/continuous-backup archiver-pod | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | /usr/bin/python3 -c '
+block guides/continuous-backup archiver-pod | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | "$python" -c '
 import sys, yaml
 pod, more = yaml.safe_load(open(sys.argv[1])), yaml.safe_load(sys.stdin)["spec"]
 more["containers"][0]["startupProbe"] = {"exec": {"command": "snapctl restore --dry-run --from /var/tmp/archive --decrypt-with /archive/archive.key".split()}}

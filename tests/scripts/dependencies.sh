@@ -13,10 +13,10 @@ list(APPEND CMAKE_MODULE_PATH "$TRUSS_SOURCE/cmake")
 include(TrussPackages)
 END
 output=$("$1" -S "$WORK" -B "$WORK/build" -G Ninja -DCMAKE_CXX_COMPILER="$2" -DTRUSS_BOOST_INCLUDE="$WORK/old" \
-  -DCMAKE_DISABLE_FIND_PACKAGE_tl-expected=ON 2>&1)
+  -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON 2>&1)
 status=$?
 
-expected='truss: missing or outdated dependencies: .*tl-expected 1.0 (not found), .*Boost 1.74 (found 1.65.1)'
+expected='truss: missing or outdated dependencies: .*spdlog 1.10 (not found), .*Boost 1.74 (found 1.65.1)'
 if [ "$status" = 0 ] || ! grep -q "$expected" <<<"$output"; then
   printf '%s\n' "$output" "FAILED: no line matches $expected" "0 passed, 1 failed, 0 skipped"
   exit 1

@@ -5,8 +5,6 @@ conda_program >/dev/null || { echo "SKIPPED: no micromamba, mamba or conda"; exi
 clone=$TRUSS_ROOT/build/newest
 rm -rf "$clone"
 git clone -q . "$clone"
-# conda-forge's Python lacks some modules of Debian's, so the list of skips that CI accepts does not apply.
-unset CI
 TRUSS_CONDA=1 "$clone/scripts/test" --all
 if grep -A 5 ': warning: ' "$clone/build/release/build.log"; then exit 1; fi
 

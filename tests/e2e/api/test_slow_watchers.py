@@ -5,13 +5,14 @@ from http.client import HTTPConnection
 from queue import Empty, SimpleQueue
 from threading import Thread
 
+import etcd3
+import grpc
 import pytest
+from etcd3 import etcdrpc
 
 from e2e.proxy.proxies import start_proxy
 from e2e.security.protobuf import part
 from harness import ETCD, TRUSS, b64, wait_for
-
-grpc, etcd3, etcdrpc = map(pytest.importorskip, ["grpc", "etcd3", "etcd3.etcdrpc"])
 
 VALUE = b"v" * 200_000
 TIMEOUT = 120

@@ -1,6 +1,5 @@
 """Runs the programs in steady_load/, which keep a stock client busy and report what it saw in each phase."""
 import functools
-import importlib.util
 import json
 import shutil
 import subprocess
@@ -46,8 +45,6 @@ def build_go_load():
 
 def patroni_load_command():
     """Returns the command of the program that uses Patroni's client, without its arguments."""
-    if not all(map(importlib.util.find_spec, ("patroni", "etcd"))):
-        raise Unavailable("no Patroni")
     return [sys.executable, SOURCES / "patroni_loop.py"]
 
 

@@ -20,8 +20,8 @@ FILES = {
 
 
 def test_lint_of_a_shallow_clone_covers_new_headers_and_spares_exempt_ones(tmp_path):
-    if not shutil.which("clang-tidy"):
-        pytest.skip("clang-tidy is not installed")
+    if not shutil.which("clang-tidy-22"):
+        pytest.skip("clang-tidy-22 is not installed")
     origin, clone = tmp_path / "origin", tmp_path / "clone"
     (origin / "scripts/lib").mkdir(parents=True)
     for name in COPIED:

@@ -14,7 +14,7 @@ EMPTY_PAGE = "before\n<!-- scripts/soak: begin -->\n<!-- end -->\nafter\n"
 STAND_INS = """
 install_missing() { [ "$1" != "${UNINSTALLABLE:-}" ]; }
 build() { [ "$1" != "${BROKEN:-}" ]; }
-for name in oracle unpack_prometheus unpack_iperf3 unpack_load_balancers; do eval "$name() { :; }"; done
+for name in provide_python oracle unpack_prometheus unpack_iperf3 unpack_load_balancers; do eval "$name() { :; }"; done
 """
 
 

@@ -6,6 +6,7 @@ import time
 from http.client import HTTPConnection
 from pathlib import Path
 
+import etcd3
 import pytest
 
 from e2e.proxy.balancers import start_haproxy, start_nginx
@@ -13,7 +14,6 @@ from e2e.proxy.proxies import start_proxy
 from harness import BIN, TIMEOUT, TRUSS, b64, etcdctl, go_program, run, wait_for
 from harness.programs import ETCD_VERSIONS
 
-etcd3 = pytest.importorskip("etcd3")
 VALUE = b"v" * 1_000_000
 
 

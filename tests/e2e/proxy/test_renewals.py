@@ -2,6 +2,7 @@
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
+import grpc
 import pytest
 
 from e2e.proxy.proxies import start_proxy
@@ -9,7 +10,6 @@ from e2e.security.http2 import DATA, END_STREAM, Http2, data, fields, frame, mes
 from e2e.security.protobuf import number
 from harness import TRUSS
 
-grpc = pytest.importorskip("grpc")
 
 LEASES = 5000
 
