@@ -3,13 +3,11 @@ import itertools
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
-import pytest
 
 from e2e.proxy.proxies import start_proxy
 from e2e.security.http2 import DATA, END_STREAM, Http2, data, fields, frame, message
 from e2e.security.protobuf import number
 from harness import TRUSS
-
 
 LEASES = 5000
 

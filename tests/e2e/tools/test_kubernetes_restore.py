@@ -5,12 +5,11 @@ The tests need kube-apiserver and kube-controller-manager in PATH, for example f
 import base64
 import json
 import shutil
-import ssl
 import time
 
 import pytest
 
-from harness import TRUSS, Unavailable, http, run, snapctl, wait_for
+from harness import TRUSS, ClientTls, Unavailable, http, run, snapctl, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -31,7 +30,7 @@ class ControlPlane:
         port, key = lab.port(), lab.dir / "accounts.key"
         ca = lab.certificates.ca("ca")
         certificate = lab.certificates.issue("apiserver", ca)
-        self.url, self.tls = f"https://127.0.0.1:{port}", ssl.create_default_context(cafile=ca.cert)
+        self.url, self.tls = f"https://127.0.0.1:{port}", ClientTls(ca).context
         run("openssl", "genrsa", "-out", key, "2048")
         provider = {"aescbc": {"keys": [{"name": "key1", "secret": base64.b64encode(bytes(32)).decode()}]}}
         encryption = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
