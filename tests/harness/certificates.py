@@ -76,6 +76,22 @@ class Certificates:
                 "default_md=sha256\npolicy=any\n[any]\ncommonName=supplied\n")
 
 
+class _IndependentSocket(ssl.SSLSocket):
+    """Python 3.15 can leave the error of a closed connection in OpenSSL's queue, and then reports it on another connection."""
+
+    def _clear_errors(self):
+        """The ssl module has no function for this, but it clears the thread's queue whenever it creates a connection."""
+        self.context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname="localhost")
+
+    def read(self, *arguments, **options):
+        self._clear_errors()
+        return super().read(*arguments, **options)
+
+    def send(self, *arguments, **options):
+        self._clear_errors()
+        return super().send(*arguments, **options)
+
+
 @dataclasses.dataclass(frozen=True)
 class ClientTls:
     """The CA that a client trusts (None: it verifies nothing), and the certificate that it presents (None: it presents none)."""
@@ -92,6 +108,7 @@ class ClientTls:
     @property
     def context(self):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.sslsocket_class = _IndependentSocket
         if self.ca:
             context.load_verify_locations(self.ca.cert)
         else:

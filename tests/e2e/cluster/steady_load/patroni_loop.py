@@ -8,13 +8,15 @@ import sys
 import time
 
 from patroni.dcs.etcd3 import Etcd3
+from patroni.postgresql.mpp import Null
 
 WATCH_SECONDS = 10
 
 
 def connect(name, urls):
     hosts = [url.removeprefix("http://") for url in urls]
-    store = Etcd3({"namespace": "/service", "scope": "test", "name": name, "ttl": 30, "retry_timeout": 10, "loop_wait": 1, "hosts": hosts[:1]})
+    config = {"namespace": "/service", "scope": "test", "name": name, "ttl": 30, "retry_timeout": 10, "loop_wait": 1, "hosts": hosts[:1]}
+    store = Etcd3(config, Null())
     store._client.set_base_uri(urls[0])  # Patroni chooses at random among the members that it has discovered.
     return store
 
