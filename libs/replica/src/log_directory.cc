@@ -41,7 +41,7 @@ Result<> LogDirectory::create(const wal::Identity& identity, const Options& opti
   if (!options.create_if_missing) {
     return fail(Code::kNotFound,
                 dir_ +
-                    ": the directory has no raft log; allow its creation only if this node has "
+                    ": the directory has no raft log; set create_if_missing only if this node has "
                     "never run, and otherwise replace the node with one that has a new ID");
   }
   TRUSS_ASSIGN(

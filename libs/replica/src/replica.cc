@@ -17,6 +17,17 @@ namespace {
 /// Further reads get no response, as if a message had been lost.
 constexpr std::size_t kMaxWaitingReads = 65536;
 
+/// Adds the settings that no service should run without. They are not default values, because
+/// `.raft = {.id = id}` would replace those.
+Options with_safeguards(Options options) {
+  raft::Config& config = options.raft;
+  config.pre_vote = true;              // A node that was cut off would depose a healthy leader.
+  config.check_quorum = true;          // A leader that is cut off would keep accepting proposals.
+  config.step_down_on_removal = true;  // A removed leader would reject every write.
+  if (config.max_size_per_message == raft::kNoLimit) config.max_size_per_message = 1 << 20;
+  return options;
+}
+
 Result<> validate(const Options& options) {
   const auto invalid = [](const std::string& why) {
     return fail(Code::kInvalidArgument, "replica options: " + why);
@@ -64,7 +75,6 @@ class Replica::Impl {
     TRUSS_TRY(log_.open(options_));
     raft::Config config = options_.raft;
     config.applied = raft::Index();
-    config.step_down_on_removal = true;  // A removed leader would reject every write.
     TRUSS_ASSIGN(node_, raft::RawNode::create(config, log_.storage(), random, logger_));
     if (options_.members.empty() || !log_.storage().hard_state().empty()) return {};
     std::ranges::sort(options_.members, {}, &raft::Peer::id);
@@ -217,8 +227,9 @@ class Replica::Impl {
 Result<std::unique_ptr<Replica>> Replica::open(FileSystem& files, Process& process, Random& random,
                                                Logger& logger, const std::string& dir,
                                                const Options& options) {
-  TRUSS_TRY(validate(options));
-  auto impl = std::make_unique<Impl>(files, process, logger, dir, options);
+  Options effective = with_safeguards(options);
+  TRUSS_TRY(validate(effective));
+  auto impl = std::make_unique<Impl>(files, process, logger, dir, std::move(effective));
   TRUSS_TRY(impl->open(random));
   return std::unique_ptr<Replica>(new Replica(std::move(impl)));
 }

@@ -24,6 +24,7 @@ class Service final : public replica::Application {
     const auto url = [&](int node) { return "http://" + arguments[2 + node]; };
     replica::Options options;
     options.raft.id = raft::NodeId(id);
+    options.create_if_missing = true;
     for (const int node : {1, 2, 3}) options.members.push_back({raft::NodeId(node), {}});
     replica_ =
         replica::Replica::open(files_, process_, random_, *log_, arguments[1], options).value();

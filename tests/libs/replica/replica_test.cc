@@ -175,6 +175,20 @@ TEST_CASE_FIXTURE(CountedNode, "a leader that removes itself lets the others con
   CHECK(second.value == 101);
 }
 
+TEST_CASE("options in braces keep pre-vote and the quorum check") {
+  SimCounters cluster(3);
+  for (SimCounter& node : cluster.nodes)
+    node.options.raft = {.id = node.options.raft.id, .applied = {}};
+  REQUIRE(cluster.run(100));
+  const raft::BasicStatus before = cluster.nodes[0].replica->node().basic_status();
+  cluster.isolated = before.soft_state.leader;
+  REQUIRE(cluster.run(100));
+  const raft::BasicStatus after =
+      cluster.nodes.at(cluster.isolated.value() - 1).replica->node().basic_status();
+  CHECK(after.soft_state.leader == raft::kNoNode);
+  CHECK(after.hard_state.term == before.hard_state.term);
+}
+
 TEST_CASE_FIXTURE(CountedNode, "the application does not receive a change that raft ignores") {
   const int before = first.member_changes;
   REQUIRE(first.replica->node().propose_conf_change(raft::ConfChange{}));
@@ -196,8 +210,8 @@ TEST_CASE_FIXTURE(CountedNode, "a node that has lost its log fails at the leader
   CHECK_FALSE(wiped->replica->process(*wiped));
 }
 
-TEST_CASE_FIXTURE(CountedNode, "a service can forbid the creation of a log") {
-  first.options.create_if_missing = false;
+TEST_CASE_FIXTURE(CountedNode, "no log is created by default") {
+  first.options.create_if_missing = Options().create_if_missing;
   CHECK(restart() == Code::kOk);
   wipe(first);
   CHECK(restart() == Code::kNotFound);

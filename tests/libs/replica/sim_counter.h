@@ -29,6 +29,7 @@ struct SimCounter final : Application {
     options.raft.id = raft::NodeId(id);
     for (std::uint64_t i = 0; i < members; ++i)
       options.members.push_back({raft::NodeId((id + i) % members + 1), {}});
+    options.create_if_missing = true;
     options.snapshot_entries = 8;
     options.catch_up_entries = 2;
     options.wal.segment_bytes = 8 << 10;

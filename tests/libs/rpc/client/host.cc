@@ -21,6 +21,7 @@ struct Host {
   explicit Host(char** argv) : endpoint(argv[2]), url(argv[3]), directory(argv[4]) {
     options.timeout = 60s;
     replica_options.raft.id = raft::NodeId(1);
+    replica_options.create_if_missing = true;
   }
 
   auto open_peers() {

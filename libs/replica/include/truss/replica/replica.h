@@ -36,14 +36,9 @@ class Application {
 struct Options {
   /// `id` is required, and `async_storage_writes` is rejected. Set `applied` only if the
   /// application stores its state durably: it then receives only what follows that index.
-  /// `step_down_on_removal` is always on. Assign single fields, because `.raft = {.id = id}` turns
-  /// the other defaults below off.
-  raft::Config raft{.id = {},
-                    .applied = {},
-                    .max_size_per_message = 1 << 20,
-                    .check_quorum = true,
-                    .pre_vote = true,
-                    .step_down_on_removal = true};
+  /// `pre_vote`, `check_quorum` and `step_down_on_removal` are always on, and a
+  /// `max_size_per_message` without a limit means 1 MiB.
+  raft::Config raft{};
   /// The initial members, in any order, which must be the same on each of them. They are used only
   /// for a new directory. Leave this empty on a node that joins a running cluster.
   std::vector<raft::Peer> members{};
@@ -54,9 +49,9 @@ struct Options {
   /// snapshot.
   std::uint64_t catch_up_entries = 5'000;
   wal::Options wal{};
-  /// If false, open() rejects a directory without a log. Make this true only for a node's first
+  /// Lets open() create the log in a directory that has none. Set this only for a node's first
   /// start. Otherwise, a node that has lost its volume can bootstrap a second cluster.
-  bool create_if_missing = true;
+  bool create_if_missing = false;
   /// The replica also takes a snapshot when the entries after the last one have this many bytes,
   /// and at least as many as that snapshot. Not 0.
   std::uint64_t snapshot_bytes = 64 << 20;
@@ -68,8 +63,8 @@ struct Options {
 /// See docs/guides/replicated-service.md. Thread: one at a time, which may block on the disk.
 class Replica {
  public:
-  /// Recovers the node from `dir`, or creates it there. The parent of `dir` must exist. The objects
-  /// that are passed by mutable reference must outlive the replica.
+  /// Recovers the node from `dir`, or creates it there if `create_if_missing` is set. The parent of
+  /// `dir` must exist. The objects that are passed by mutable reference must outlive the replica.
   /// Errors: kInvalidArgument for options that cannot work; kFailedPrecondition for the directory
   /// of another node; kUnavailable if it is in use; kCorruption if it has lost data; kNotFound
   /// if it has no log and `create_if_missing` is false; I/O.
