@@ -12,7 +12,7 @@ import pytest
 
 from e2e.proxy.balancers import start_haproxy, start_nginx
 from e2e.proxy.proxies import start_proxy
-from harness import BIN, ETCD, TRUSS, etcd, etcd_program, run, unb64, wait_for
+from harness import BIN, ETCD, TRUSS, etcd, etcd_program, run, unb64, wait_for, walctl
 from harness.faults import Network
 from harness.programs import build_newer_releases
 
@@ -265,6 +265,21 @@ def test_the_registry_example_registers_again_through_a_proxy(lab, kind):
     observer.wait_for_log("instances: /services/web=host:80")
     member.call("lease/revoke", ID=member.call("lease/leases")["leases"][0]["ID"])
     observer.wait_for_log("host:80\ninstances:\ninstances: /services/web=host:80")
+
+
+def test_the_registry_example_survives_the_recovery_from_a_lost_quorum(lab):
+    member = lab.member(TRUSS)
+    endpoints = member.endpoint, f"127.0.0.1:{lab.port()}"  # The second member never returns.
+    observer = lab.spawn(BIN / "example-registry", "list", *endpoints)
+    lab.spawn(BIN / "example-registry", "web=host:80", *endpoints)
+    observer.wait_for_log("instances: /services/web=host:80")
+    old_lease = member.call("lease/leases")["leases"][0]["ID"]
+    member.stop()
+    walctl("reset-members", f"--initial-cluster={member.name}={member.peer_url}", member.data)
+    member.start()
+    member.call("lease/revoke", ID=old_lease)
+    member.put("/services/zone", "new")
+    observer.wait_for_log("instances: /services/web=host:80 /services/zone=new")
 
 
 def test_the_client_library_defines_none_of_etcds_protobuf_names():
