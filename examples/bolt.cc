@@ -1,5 +1,5 @@
 // Writes and reads a key in a bolt database: a single file in bbolt's format that holds buckets of
-// sorted keys and values.
+// sorted keys and values. A new file gets checksums, so a read of corrupt bytes returns an error.
 #include "truss/bolt/bolt.h"
 
 #include <iostream>
@@ -13,7 +13,9 @@ truss::Result<> run() {
   TRUSS_TRY(write.commit());
 
   TRUSS_ASSIGN(auto read, db->begin_read());
-  std::cout << read.bucket("greetings").value()->get("en")->value() << "\n";
+  TRUSS_ASSIGN(const auto stored, read.bucket("greetings"));
+  TRUSS_ASSIGN(const auto greeting, stored->get("en"));
+  std::cout << *greeting << "\n";
   return {};
 }
 

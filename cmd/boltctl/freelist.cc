@@ -80,8 +80,8 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
     if (bolt::freelist_out_of_range(image.meta()))
       TRUSS_TRY(abandon_freelist(image, result.file()));
     const auto rewrite = [&](const std::string& copy) -> Result<> {
-      TRUSS_ASSIGN(auto db,
-                   bolt::DB::open(session.temporaries, copy, {.no_freelist_sync = !synced}));
+      TRUSS_ASSIGN(auto db, bolt::DB::open(session.temporaries, copy,
+                                           {.no_freelist_sync = !synced, .page_checksums = false}));
       return db->rewrite_freelist();
     };
     TRUSS_TRY(result.lend(rewrite));

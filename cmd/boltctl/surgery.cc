@@ -131,7 +131,8 @@ Result<> update_meta(const Image& image, const SurgeryArguments& w, File& file) 
 Result<> rebuild(Session& session, const Image& image, Replacement& result) {
   TRUSS_TRY(abandon_freelist(image, result.file()));
   return result.lend([&](const std::string& path) -> Result<> {
-    TRUSS_ASSIGN(auto db, bolt::DB::open(session.temporaries, path, {.no_freelist_sync = false}));
+    TRUSS_ASSIGN(auto db, bolt::DB::open(session.temporaries, path,
+                                         {.no_freelist_sync = false, .page_checksums = false}));
     return {};
   });
 }
@@ -256,7 +257,8 @@ Result<> move_in_copy(Session& session, const Image& image, SurgeryArguments& w,
   return result.lend([&](const std::string& path) -> Result<> {
     const bool unsynced = image.meta().freelist == bolt::kNoFreelist;
     TRUSS_ASSIGN(const auto db,
-                 bolt::DB::open(session.temporaries, path, {.no_freelist_sync = unsynced}));
+                 bolt::DB::open(session.temporaries, path,
+                                {.no_freelist_sync = unsynced, .page_checksums = false}));
     TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
     TRUSS_ASSIGN(w.stayed, move_bucket(image, tx, move));
     return tx.commit();

@@ -30,7 +30,8 @@ void must(const Result<>& result) {
 class Maker {
  public:
   Maker(const std::string& path, std::size_t value_bytes)
-      : db_(must(bolt::DB::open(files_, path, {.no_sync = true}))), value_(value_bytes, 'v') {
+      : db_(must(bolt::DB::open(files_, path, {.no_sync = true, .page_checksums = false}))),
+        value_(value_bytes, 'v') {
     bolt::Tx tx = must(db_->begin_write());
     must(schema::create_buckets(tx));
     bolt::Bucket meta = **tx.bucket(schema::bucket_name(schema::BucketId::kMeta));

@@ -12,7 +12,7 @@ struct BoltWorkload {
   std::uint64_t seed = 1;
   int commits = 40;
   unsigned copies_per_point = 2;
-  bolt::Options options{.page_size = 1024};
+  bolt::Options options{.page_size = 1024, .page_checksums = false};
   std::uint64_t stop_after_failures = 1;
   bool skip_data_sync = false;  ///< the sync between data pages and meta page does nothing
   bool skip_meta_sync = false;  ///< nor does the one after the meta page

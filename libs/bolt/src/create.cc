@@ -3,8 +3,10 @@
 #include <filesystem>
 
 #include "database.h"
+#include "page_checksum.h"
 #include "truss/bolt/empty_file.h"
 #include "truss/bolt/meta_pages.h"
+#include "truss/common/crc32c.h"
 #include "truss/common/host_paths.h"
 
 // A database is created in place, which preserves links, mounts, the owner and the mode. Until its
@@ -15,13 +17,33 @@ namespace {
 
 constexpr std::uint64_t kNewPages = 4;  // two meta pages, an empty freelist, an empty leaf
 
-/// Whether the file is empty, or holds only what an interrupted creation has written.
+/// The checksums only fill bytes that are otherwise zero.
+std::string new_image(std::uint32_t page_size, bool checksums) {
+  if (page_size == 0) page_size = kDefaultPageSize;
+  std::string image(kNewPages * page_size, '\0');
+  const auto page = [&](std::uint64_t id) { return image.data() + id * page_size; };
+  Meta meta{.page_size = page_size, .root = 3, .freelist = 2, .high_water = kNewPages};
+  store_le(page(meta.freelist), meta.freelist);
+  store_le(page(meta.freelist) + 8, kFreelistFlag);
+  store_le(page(meta.root), meta.root);
+  store_le(page(meta.root) + 8, kLeafFlag);
+  if (checksums) {
+    meta.root_checksum = add_checksums({}, page(meta.root), page_size, meta.txid);
+    meta.freelist_checksum = crc32c(ByteView(page(meta.freelist), page_size));
+  }
+  for (; meta.txid < 2; ++meta.txid)
+    encode_meta(meta, static_cast<int>(meta.txid), page(meta.txid));
+  return image;
+}
+
+/// Whether the file is empty, or holds only what an interrupted creation has written, with or
+/// without checksums.
 Result<bool> needs_creation(File& file) {
   TRUSS_ASSIGN(const std::uint64_t size, file.size());
   if (size % kNewPages != 1 || !valid_page_size(size / kNewPages)) return size == 0;
   std::string found(size, '\0');
   TRUSS_TRY(file.pread(found, 0));
-  const std::string image = empty_file(static_cast<std::uint32_t>(size / kNewPages)) + '\0';
+  const std::string image = new_image(static_cast<std::uint32_t>(size / kNewPages), true) + '\0';
   return std::ranges::equal(found, image, [](char a, char b) { return a == 0 || a == b; });
 }
 
@@ -39,22 +61,7 @@ Result<> sync_name(FileSystem& fs, const std::string& path, bool existed) {
 
 }  // namespace
 
-std::string empty_file(std::uint32_t page_size) {
-  if (page_size == 0) page_size = kDefaultPageSize;
-  std::string image(kNewPages * page_size, '\0');
-  Meta meta{.page_size = page_size, .root = 3, .freelist = 2, .high_water = kNewPages};
-  for (int page = 0; page < 2; ++page) {
-    meta.txid = static_cast<std::uint64_t>(page);
-    encode_meta(meta, page, image.data() + static_cast<std::uint64_t>(page) * page_size);
-  }
-  const auto header = [&](std::uint64_t page, std::uint16_t flags) {
-    store_le(image.data() + page * page_size, page);
-    store_le(image.data() + page * page_size + 8, flags);
-  };
-  header(2, kFreelistFlag);
-  header(3, kLeafFlag);
-  return image;
-}
+std::string empty_file(std::uint32_t page_size) { return new_image(page_size, false); }
 
 Result<> lock_file(File& file, const std::string& path, bool exclusive) {
   auto locked = file.try_lock(LockKind::kFlock, exclusive);
@@ -90,7 +97,7 @@ Result<std::unique_ptr<File>> open_or_create(FileSystem& fs, const std::string& 
     TRUSS_TRY(file->truncate(0));
     TRUSS_TRY(file->sync());
   }
-  const std::string image = empty_file(options.page_size);
+  const std::string image = new_image(options.page_size, options.page_checksums.value_or(true));
   TRUSS_TRY(file->truncate(image.size() + 1));
   TRUSS_TRY(file->pwrite(image, 0));
   TRUSS_TRY(file->sync());

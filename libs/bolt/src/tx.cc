@@ -99,7 +99,9 @@ Error Tx::Impl::corrupt_page(std::uint64_t id) const {
   return view.explain(id);
 }
 
-bool Tx::Impl::writes_checksums() const { return view.checksums || db->options().page_checksums; }
+bool Tx::Impl::writes_checksums() const {
+  return view.checksums || db->options().page_checksums.value_or(false);
+}
 
 char* Tx::Impl::new_page(std::uint64_t id, std::uint64_t pages) {
   const std::uint64_t size = pages * view.page_size;

@@ -124,7 +124,7 @@ TEST_CASE_FIXTURE(Surroundings, "other file types are identified, not sent to sa
 }
 
 TEST_CASE_FIXTURE(Surroundings, "status rejects a bolt file that is not an etcd database") {
-  REQUIRE(bolt::DB::open(posix, dir / "other", {.no_sync = true}));
+  REQUIRE(bolt::DB::open(posix, dir / "other", {.no_sync = true, .page_checksums = false}));
   CHECK(type(posix, {"status", dir / "other"}) == tool::kRefused);
   CHECK_MESSAGE(says("not an etcd database"), said);
 }

@@ -101,7 +101,7 @@ TEST_CASE("revisions: the effect of each entry is the one that the applier produ
   const auto effects = waltool::entry_effects(machine, dir).value();
   REQUIRE_FALSE(effects.empty());
   const auto evidence = waltool::Directory(machine, dir).read().value();
-  REQUIRE(bolt::DB::open(machine, copy / "db", {}));
+  REQUIRE(bolt::DB::open(machine, copy / "db", {.page_checksums = false}));
   std::int64_t before = 1;
   const auto compare = [&](raft::Index index, std::int64_t now) {
     if (effects.contains(index)) CHECK(effects.at(index).revision == (now > before ? now : 0));

@@ -94,6 +94,46 @@ struct ChecksummedFile {
   std::string image;
 };
 
+/// Writes a value with `options`, and corrupts it on disk. Returns whether a read notices that.
+bool notices_corruption(FileSystem& disk, const Options& options) {
+  const auto db = must(DB::open(disk, "/db", options));
+  fill(*db, "b", 0, 1, "balance=100");
+  check_sound(*db);
+  const std::size_t at = must(read_file(disk, "/db")).find("balance=100");
+  must(must(disk.open("/db", {.write = true}))->pwrite("balance=900", at));
+  Tx tx = must(db->begin_read());
+  return !tx.bucket("b").and_then([](auto bucket) { return bucket->get(key_of(0)); });
+}
+
+TEST_CASE("checksums: a new file gets them unless the program opts out") {
+  truss::testing::SimFileSystem disk;
+  SUBCASE("absent") { CHECK(notices_corruption(disk, {})); }
+  SUBCASE("empty") {
+    must(disk.open("/db", {.write = true, .create = true}));
+    CHECK(notices_corruption(disk, {}));
+  }
+  SUBCASE("closed before its first commit") {
+    check_sound(*must(DB::open(disk, "/db", {})));
+    CHECK(must(verify_file(disk, "/db")).empty());
+    CHECK(must(find_sound_root(disk, "/db")).damage.empty());
+    CHECK(notices_corruption(disk, {.page_checksums = false}));
+  }
+  SUBCASE("opted out") { CHECK_FALSE(notices_corruption(disk, {.page_checksums = false})); }
+}
+
+TEST_CASE("checksums: an existing file gets them only on request") {
+  truss::testing::SimFileSystem disk;
+  SUBCASE("it never had any") { must(DB::open(disk, "/db", {.page_checksums = false})); }
+  SUBCASE("bbolt has written its meta pages since") {
+    fill(*must(DB::open(disk, "/db", {})), "old", 0, 500, "v");
+    const auto file = must(disk.open("/db", {.write = true}));
+    for (const std::size_t meta : {0U, 4096U})
+      must(file->pwrite(std::string(32, '\0'), meta + kMetaBytes));
+  }
+  CHECK_FALSE(notices_corruption(*disk.clone(), {}));
+  CHECK(notices_corruption(disk, {.page_checksums = true}));
+}
+
 TEST_CASE("checksums: a flipped bit anywhere gives correct data or a located error") {
   for (const bool adopted : {false, true}) {
     ChecksummedFile file(adopted);

@@ -34,7 +34,9 @@ struct TempDir {
   std::string path;
 };
 
+/// Creates a file without checksums, as etcd does, unless `options` asks for them.
 inline std::unique_ptr<DB> open_db(FileSystem& fs, const std::string& path, Options options = {}) {
+  options.page_checksums = options.page_checksums.value_or(false);
   return must(DB::open(fs, path, options));
 }
 

@@ -269,7 +269,7 @@ class StartupRepair {
   Result<> start_empty() {
     const std::string path = rebuilt_db_path(dir_.snap);
     (void)env_.files.remove(path);
-    TRUSS_TRY(bolt::DB::open(env_.files, path, {}));
+    TRUSS_TRY(bolt::DB::open(env_.files, path, {.page_checksums = false}));
     return put_in_place(path, std::nullopt, "all from the WAL");
   }
 

@@ -218,7 +218,7 @@ Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
 
 Result<std::int64_t> bump_database(const OfflineDatabase& db, std::uint64_t bump) {
   TRUSS_ASSIGN(const auto file,
-               bolt::DB::open(db.files, db.path, {.low_memory = true},
+               bolt::DB::open(db.files, db.path, {.low_memory = true, .page_checksums = false},
                               [&](std::string_view why) { db.process.fatal(why); }));
   std::int64_t from = 0;
   {

@@ -87,16 +87,23 @@ class Churn {
   std::uint64_t pages_before_ = 0;
 };
 
+/// The benchmarks measure files as bbolt writes them.
+Result<std::unique_ptr<bolt::DB>> create_file(FileSystem& fs, const std::string& path,
+                                              bolt::Options options) {
+  if (exists(fs, path))
+    return fail(Code::kAlreadyExists,
+                path + " already exists: remove it, or choose another directory");
+  options.page_checksums = false;
+  return bolt::DB::open(fs, path, options);
+}
+
 }  // namespace
 
 Result<> fill_file(FileSystem& fs, const std::string& path, std::uint64_t keys,
                    std::uint64_t value_bytes, bolt::Options options) {
   constexpr std::uint64_t kBatch = 10000;
-  if (exists(fs, path))
-    return fail(Code::kAlreadyExists,
-                path + " already exists: remove it, or choose another directory");
   options.no_sync = true;
-  TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path, options));
+  TRUSS_ASSIGN(auto db, create_file(fs, path, options));
   const std::string value(value_bytes, 'v');
   for (std::uint64_t i = 0; i < keys;) {
     TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
@@ -210,10 +217,7 @@ Result<> read_plain(bolt::DB& db, const PlainOptions& options) {
 
 Result<PlainRun> run_plain(FileSystem& fs, Clock& clock, const std::string& path,
                            const PlainOptions& options) {
-  if (exists(fs, path))
-    return fail(Code::kAlreadyExists,
-                path + " already exists: remove it, or choose another directory");
-  TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path, options.bolt));
+  TRUSS_ASSIGN(auto db, create_file(fs, path, options.bolt));
   PlainRun run;
   const MonoTime start = clock.now();
   TRUSS_TRY(write_plain(*db, options));

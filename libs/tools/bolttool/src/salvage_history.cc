@@ -42,7 +42,8 @@ bool has_readable_history(FileSystem& fs, const std::string& path) {
 Result<> mark_missing(FileSystem& fs, const std::string& path,
                       const schema::MissingHistory& missing) {
   if (missing.revisions.empty()) return {};
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(schema::mark_missing_compacted(tx, missing));
   return tx.commit();
@@ -101,7 +102,8 @@ Result<> check_snapshot_hash(FileSystem& fs, const std::string& path, Salvaged& 
 /// Removes the records that no member can have written, from an etcd database without checksums.
 Result<> drop_invalid_records(FileSystem& fs, const std::string& path, SalvageReport& report) {
   const ByteView name = schema::bucket_name(schema::BucketId::kKey);
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_ASSIGN(auto keys, tx.bucket(name));
   if (!keys) return {};

@@ -53,7 +53,8 @@ Result<bool> may_create_revisions(FileSystem& fs, const WalTail& tail) {
 }
 
 Result<> copy_starting_database(FileSystem& fs, const WalTail& tail, const std::string& copy) {
-  if (!tail.evidence.db) return bolt::DB::open(fs, copy, {}).transform([](const auto&) {});
+  if (!tail.evidence.db)
+    return bolt::DB::open(fs, copy, {.page_checksums = false}).transform([](const auto&) {});
   if (tail.evidence.db_is(DatabaseCondition::kCorrupt))
     return fail(Code::kCorruption, "the database is corrupt");
   TRUSS_ASSIGN(const auto file, fs.open(tail.dir.db, {}));

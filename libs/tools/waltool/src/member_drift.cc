@@ -118,8 +118,9 @@ std::string drift_text(const Evidence& evidence, const MemberDrift& drift) {
 
 Result<std::string> correct_member_list(FileSystem& fs, tool::Names& names, Process& process,
                                         const DataDir& dir, const MemberDrift& drift) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.low_memory = true},
-                                             [&](std::string_view why) { process.fatal(why); }));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, dir.db, {.low_memory = true, .page_checksums = false},
+                              [&](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_ASSIGN(const DbMembers stored, read_db_members(tx));
   TRUSS_ASSIGN(const schema::Membership listed, schema::read_membership(tx));

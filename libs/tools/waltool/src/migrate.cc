@@ -118,8 +118,9 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
 
 Result<> migrate(FileSystem& fs, Process& process, const DataDir& dir, const Migration& migration) {
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.low_memory = true},
-                                             [&](std::string_view why) { process.fatal(why); }));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, dir.db, {.low_memory = true, .page_checksums = false},
+                              [&](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_ASSIGN(bolt::Bucket meta,
                tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kMeta)));

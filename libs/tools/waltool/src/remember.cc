@@ -92,7 +92,7 @@ Result<LogFacts> facts_of(FileSystem& fs, const std::string& dir) {
 
 Result<std::unique_ptr<bolt::DB>> open_db(FileSystem& fs, Process& process,
                                           const std::string& path) {
-  return bolt::DB::open(fs, path, {.low_memory = true},
+  return bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false},
                         [&process](std::string_view why) { process.fatal(why); });
 }
 

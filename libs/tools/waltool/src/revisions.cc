@@ -35,7 +35,7 @@ Result<raft::Index> replay_to_revision(FileSystem& fs, const DataDir& dir, const
   raft::Index last = past.applied;
   if (revision > past.revision)
     last = std::max(last, std::min(evidence.state.commit, evidence.entries.good_through(last)));
-  TRUSS_TRY(bolt::DB::open(fs, path, {}));
+  TRUSS_TRY(bolt::DB::open(fs, path, {.page_checksums = false}));
   raft::Index found{};
   bool agrees = past.applied == raft::Index(0);
   const auto observe = [&](raft::Index index, std::int64_t now) {

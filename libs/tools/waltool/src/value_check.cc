@@ -248,7 +248,8 @@ Result<> correct_values(FileSystem& fs, const DataDir& dir, std::vector<WrongRec
     }
     return true;
   }));
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.low_memory = true}));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, dir.db, {.low_memory = true, .page_checksums = false}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_ASSIGN(bolt::Bucket keys,
                tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));

@@ -35,7 +35,8 @@ using schema::BucketId;
 
 /// Removes all revisions after `replay_start` from the database and resets its consistent index.
 Result<> roll_back(FileSystem& fs, const std::string& path, const Link& replay_start) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(schema::create_buckets(tx));
   std::vector<std::string> later;
@@ -56,7 +57,8 @@ Result<> roll_back(FileSystem& fs, const std::string& path, const Link& replay_s
 }
 
 Result<> clear_buckets(FileSystem& fs, const std::string& path) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(schema::create_buckets(tx));
   for (const ByteView name : schema::kBucketNames) TRUSS_TRY(tx.remove_bucket(name));
@@ -68,7 +70,8 @@ Result<> clear_buckets(FileSystem& fs, const std::string& path) {
 Result<> copy_other_buckets(FileSystem& fs, const std::string& source, const std::string& path) {
   TRUSS_ASSIGN(const auto source_db, bolt::DB::open(fs, source, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx from, source_db->begin_read());
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
   TRUSS_ASSIGN(bolt::Tx to, db->begin_write());
   for (const ByteView name : schema::kBucketNames) {
     TRUSS_ASSIGN(const auto original, from.bucket(name));
@@ -270,7 +273,8 @@ class WalReplayer {
       if (entry.index > end.index) drop_deleted(entry, puts);
       return entry.index < last_applied(found);
     }));
-    TRUSS_ASSIGN(const auto db, bolt::DB::open(fs_, db_, {.low_memory = true}));
+    TRUSS_ASSIGN(const auto db,
+                 bolt::DB::open(fs_, db_, {.low_memory = true, .page_checksums = false}));
     TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
     TRUSS_ASSIGN(bolt::Bucket keys, tx.create_bucket_if_absent(bucket_name(BucketId::kKey)));
     for (const auto& [key, put] : puts) TRUSS_TRY(keys.put(put.revision, put.value));
@@ -370,7 +374,8 @@ class WalReplayer {
   Result<> take_records(std::int64_t first, std::int64_t last) {
     TRUSS_ASSIGN(const auto copy, bolt::DB::open(fs_, copy_, {.read_only = true}));
     TRUSS_ASSIGN(bolt::Tx from, copy->begin_read());
-    TRUSS_ASSIGN(const auto db, bolt::DB::open(fs_, db_, {.low_memory = true}));
+    TRUSS_ASSIGN(const auto db,
+                 bolt::DB::open(fs_, db_, {.low_memory = true, .page_checksums = false}));
     TRUSS_ASSIGN(bolt::Tx to, db->begin_write());
     TRUSS_ASSIGN(bolt::Bucket keys, to.create_bucket_if_absent(bucket_name(BucketId::kKey)));
     TRUSS_TRY(each_record(from, first, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {

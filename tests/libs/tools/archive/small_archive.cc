@@ -84,7 +84,8 @@ void SmallArchive::close_segment(bool confirmed) {
 }
 
 std::unique_ptr<bolt::DB> SmallArchive::database() {
-  auto db = bolt::DB::open(disk_, "/db" + std::to_string(++databases_), {}).value();
+  auto db = bolt::DB::open(disk_, "/db" + std::to_string(++databases_), {.page_checksums = false})
+                .value();
   bolt::Tx tx = db->begin_write().value();
   REQUIRE(schema::create_buckets(tx));
   for (const auto& record : records_)

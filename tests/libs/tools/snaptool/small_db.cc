@@ -44,7 +44,9 @@ void put_change(bolt::Bucket& keys, const Change& c,
 
 void write_db(const std::string& path, const std::vector<Change>& history,
               std::optional<std::int64_t> compacted) {
-  auto db = bolt::DB::open(posix, path, {.page_size = 1024, .no_sync = true}).value();
+  auto db =
+      bolt::DB::open(posix, path, {.page_size = 1024, .no_sync = true, .page_checksums = false})
+          .value();
   bolt::Tx tx = db->begin_write().value();
   must(schema::create_buckets(tx));
   bolt::Bucket keys = **tx.bucket(bucket_name(BucketId::kKey));

@@ -30,7 +30,7 @@ std::vector<std::string> faults_with(BucketId bucket, ByteView key, ByteView val
   test_support::TempDir dir;
   snaptool_test::write_db(dir / "db", snaptool_test::known_history());
   {
-    auto db = bolt::DB::open(posix, dir / "db", {.no_sync = true}).value();
+    auto db = bolt::DB::open(posix, dir / "db", {.no_sync = true, .page_checksums = false}).value();
     bolt::Tx tx = db->begin_write().value();
     REQUIRE((**tx.bucket(schema::bucket_name(bucket))).put(key, value).has_value());
     REQUIRE(tx.commit().has_value());

@@ -13,7 +13,7 @@ namespace truss::walctl_test {
 namespace {
 
 void make_db(FileSystem& fs, const std::string& path, std::uint64_t applied) {
-  const auto db = bolt::DB::open(fs, path, {}).value();
+  const auto db = bolt::DB::open(fs, path, {.page_checksums = false}).value();
   auto tx = db->begin_write().value();
   REQUIRE(schema::create_buckets(tx).has_value());
   auto meta = tx.bucket(schema::bucket_name(schema::BucketId::kMeta)).value().value();

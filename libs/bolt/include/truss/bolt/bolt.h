@@ -61,10 +61,11 @@ struct Options {
   const PageSet* reachable = nullptr;
   std::uint64_t reachable_txid = 0;  ///< the state that `reachable` is of; 0: any
   std::uint64_t max_size_bytes = 0;  ///< refuse commits that would grow the file past it; 0 = none
-  /// Give a file without checksums checksums for all its pages in the next commit, even if that
-  /// commit changes nothing else. A file that has checksums keeps them, with or without this
-  /// option.
-  bool page_checksums = false;
+  /// Which files get page checksums, which every read then verifies. By default, a file that open()
+  /// creates gets them. With false, it does not. With true, an existing file also gets them in the
+  /// next commit, even if that commit changes nothing else. A file that has checksums always keeps
+  /// them, until bbolt writes to it.
+  std::optional<bool> page_checksums{};
   /// Read the root of this transaction, which may be the older of the two; 0: the newest. With
   /// read_only. Errors of open(): kNotFound.
   std::uint64_t txid = 0;

@@ -299,7 +299,7 @@ TEST_CASE("a member whose database cannot repair its WAL takes the database of a
     FileSystem& disk = cluster.disk(name);
     corrupt_entry(disk, "k19");
     REQUIRE(disk.remove("/data/member/snap/db"));
-    if (empty) REQUIRE(bolt::DB::open(disk, "/data/member/snap/db", {}));
+    if (empty) REQUIRE(bolt::DB::open(disk, "/data/member/snap/db", {.page_checksums = false}));
     REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
     REQUIRE(cluster[name].run_until_ready());
     CHECK(cluster[name].get("k0") == value_of("k0"));
@@ -318,7 +318,7 @@ TEST_CASE("a member with an empty database notices that its WAL has lost its end
   FileSystem& disk = cluster.disk(name);
   corrupt_entry(disk, "last", true);
   REQUIRE(disk.remove("/data/member/snap/db"));
-  REQUIRE(bolt::DB::open(disk, "/data/member/snap/db", {}));
+  REQUIRE(bolt::DB::open(disk, "/data/member/snap/db", {.page_checksums = false}));
   CHECK_FALSE(cluster.start(name));
   CHECK(cluster.error(name).find("start the other members") != std::string::npos);
 }
