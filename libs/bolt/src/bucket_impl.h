@@ -8,8 +8,6 @@
 
 namespace truss::bolt {
 
-inline constexpr std::uint64_t kIsolatedBytes = 64 << 10;
-
 /// One bucket as a transaction sees it. In a write transaction the pages it changed are nodes,
 /// linked from the root; everything else stays in the file.
 ///
@@ -26,7 +24,7 @@ struct Bucket::Impl {
   Result<> read_value(ByteView value);
 
   // -- tree.cc
-  bool top(TreeRef& out) const;
+  bool top(TreeRef& out, LargeRecords large = LargeRecords::kWithPage) const;
   Error top_error() const;
   /// Looks `key` up. False if absent.
   Result<bool> find(ByteView key, KeyValue& out) const;

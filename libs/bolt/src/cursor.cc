@@ -30,13 +30,20 @@ Error Cursor::Impl::lost(Error error) {
   return error;
 }
 
+/// A cursor that removes records must not rely on unverified keys to find its place again.
+LargeRecords Cursor::Impl::large_records() const {
+  return bucket.tx.writable() ? LargeRecords::kWithPage : LargeRecords::kOnUse;
+}
+
+Error Cursor::Impl::corrupt_leaf() { return lost(bucket.tx.corrupt_page(top().at.page.id())); }
+
 Result<> Cursor::Impl::start() {
   TRUSS_TRY(usable());
   leaves_ = 0;
   version_ = bucket.version;
   frames_.resize(1);
   frames_[0].index = 0;
-  if (!bucket.top(frames_[0].at)) return Unexpected(lost(bucket.top_error()));
+  if (!bucket.top(frames_[0].at, large_records())) return Unexpected(lost(bucket.top_error()));
   return {};
 }
 
@@ -45,7 +52,7 @@ Result<> Cursor::Impl::push_child() {
   const View& view = bucket.tx.view;
   const Frame& above = top();
   Frame below{{}, 0};
-  if (!above.at.child(view, above.index, below.at)) {
+  if (!above.at.child(view, above.index, below.at, large_records())) {
     return Unexpected(lost(bucket.tx.corrupt_page(above.at.child_page(above.index))));
   }
   frames_.push_back(below);
@@ -72,8 +79,10 @@ Result<> Cursor::Impl::to_leaf_of(ByteView target, bool& exact) {
     }
     TRUSS_TRY(push_child());
   }
-  if (top().at.lower_bound(target, top().index, exact)) return {};
-  return Unexpected(lost(bucket.element_error(top().at, top().index)));
+  if (!top().at.lower_bound(target, top().index, exact))
+    return Unexpected(lost(bucket.element_error(top().at, top().index)));
+  if (!top().at.confirms_previous(top().index, exact)) return Unexpected(corrupt_leaf());
+  return {};
 }
 
 Result<> Cursor::Impl::count_leaf(bool forward) {
@@ -139,6 +148,8 @@ inline Cursor::Impl::Pair Cursor::Impl::current() {
   const Frame& leaf = top();
   if (!leaf.at.pair(leaf.index, kv)) [[unlikely]]
     return bad_element();
+  if (!leaf.at.confirms(leaf.index)) [[unlikely]]
+    return Unexpected(corrupt_leaf());
   where_ = Where::kAt;
   key_ = kv.key;
   prefetch_line(

@@ -30,6 +30,8 @@ struct Cursor::Impl {
   Result<> usable() const;
   Result<> placed() const;
   Frame& top() { return frames_.back(); }
+  LargeRecords large_records() const;
+  [[gnu::cold]] Error corrupt_leaf();
   Result<> start();
   Result<> push_child();
   Result<> to_first_leaf();

@@ -19,19 +19,21 @@ namespace {
 
 using SkimmedRecords = std::vector<SkimmedRecord>;
 
-/// Lists the records of an unverified leaf. Returns false if the leaf must be read completely,
-/// because it is small, has no checksum table, or is corrupt.
-bool skim_leaf(const PageRef& page, PageChecksum expected, SkimmedRecords& out) {
+/// Lists the records of an unverified leaf, and skips the values of `large_bytes` or more. Returns
+/// false if the leaf must be read completely, because it is small, has no checksum table, or is
+/// corrupt.
+bool skim_leaf(const PageRef& page, PageChecksum expected, SkimmedRecords& out,
+               std::uint64_t large_bytes = kSkimmedRecordBytes) {
   out.clear();
-  if (!page.leaf || !expected || page.bytes <= kSkimmedRecordBytes) return false;
+  if (!page.leaf || !expected || page.bytes <= large_bytes) return false;
   std::uint32_t crc = 0;
   const char* covered = page.data;
   for (std::uint32_t i = 0; i < page.count; ++i) {
     KeyValue pair;
-    if (!page.pair(i, pair) || pair.is_bucket || pair.key.data() < covered) return false;
+    if (!page.pair(i, pair) || pair.key.data() < covered) return false;
     if (i > 0 && out.back().pair.key >= pair.key) return false;
     out.push_back({pair});
-    if (pair.value.size() < kSkimmedRecordBytes) continue;
+    if (pair.value.size() < large_bytes) continue;
     out.back().stored_checksum = page.checksum(i);
     crc = out.back().crc(crc32c(ByteView(covered, pair.key.data()), crc));
     covered = pair.value.data() + pair.value.size();
@@ -72,6 +74,7 @@ class SkimWalk : public BucketWalk<SkimWalk> {
  private:
   bool all_recognized() {
     return std::ranges::all_of(records_, [this](const SkimmedRecord& record) {
+      if (record.pair.is_bucket) return false;
       return !record.stored_checksum || skimmer_.recognizes(record.pair);
     });
   }
@@ -95,7 +98,7 @@ std::size_t discard_leaf(Tx::Impl& tx, Item& link, std::span<const ByteView> key
     return 0;
   SkimmedRecords records;
   const auto has_key = [](const SkimmedRecord& record, ByteView key) {
-    return record.pair.key == key;
+    return record.pair.key == key && !record.pair.is_bucket;
   };
   if (!skim_leaf(page, link.checksum(), records) ||
       !std::ranges::equal(records, keys.first(page.count), has_key)) {
@@ -129,6 +132,11 @@ Result<std::size_t> remove_from_leaf(Bucket::Impl& bucket, std::span<const ByteV
 }
 
 }  // namespace
+
+bool matches_without_large_records(const PageRef& leaf, std::uint32_t expected) {
+  SkimmedRecords records;
+  return skim_leaf(leaf, expected, records, kIsolatedBytes);
+}
 
 std::uint32_t SkimmedRecord::crc(std::uint32_t seed) const {
   if (!stored_checksum) return crc32c(pair.value, crc32c(pair.key, seed));

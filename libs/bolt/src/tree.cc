@@ -11,15 +11,16 @@ constexpr std::uint32_t kMaxItems = 1024;
 
 }  // namespace
 
-bool Bucket::Impl::top(TreeRef& out) const {
+bool Bucket::Impl::top(TreeRef& out, LargeRecords large) const {
   out.node = root_node;
+  out.skimmed = false;
   if (root_node) return true;
   if (root == 0) {
     // A bucket can stay open long after the page that holds it was verified.
     out.page = inline_page;
     return !root_checksum || inline_page.matches(root_checksum);
   }
-  return tx.view.load(root, root_checksum, out.page);
+  return out.load(tx.view, root, root_checksum, large);
 }
 
 Error Bucket::Impl::top_error() const {
@@ -52,7 +53,7 @@ Error Bucket::Impl::too_many_leaves() const {
 
 Result<bool> Bucket::Impl::find(ByteView key, KeyValue& out) const {
   TreeRef at;
-  if (!top(at)) return Unexpected(top_error());
+  if (!top(at, LargeRecords::kOnUse)) return Unexpected(top_error());
   for (int depth = 0; depth < kMaxDepth; ++depth) {
     std::uint32_t i = 0;
     if (at.leaf()) {
@@ -60,11 +61,13 @@ Result<bool> Bucket::Impl::find(ByteView key, KeyValue& out) const {
       if (!at.lower_bound(key, i, exact) || (exact && !at.pair(i, out))) {
         return Unexpected(element_error(at, i));
       }
-      return exact;
+      if (at.confirms(i) && at.confirms_previous(i, exact)) return exact;
+      return Unexpected(tx.corrupt_page(at.page.id()));
     }
     if (!at.child_index(key, i)) return Unexpected(element_error(at, i));
     TreeRef below;
-    if (!at.child(tx.view, i, below)) return Unexpected(tx.corrupt_page(at.child_page(i)));
+    if (!at.child(tx.view, i, below, LargeRecords::kOnUse))
+      return Unexpected(tx.corrupt_page(at.child_page(i)));
     at = below;
   }
   return Unexpected(too_deep());

@@ -134,6 +134,66 @@ TEST_CASE("checksums: an existing file gets them only on request") {
   CHECK(notices_corruption(disk, {.page_checksums = true}));
 }
 
+/// One leaf with a small value, a huge one, a nested bucket and another small value.
+struct MixedLeaf {
+  MixedLeaf() {
+    Tx tx = must(db->begin_write());
+    Bucket bucket = must(tx.create_bucket("b"));
+    must(bucket.put("a-small", "first"));
+    must(bucket.put("m-huge", huge));
+    must(bucket.create_bucket("x-nested"));
+    must(bucket.put("z-small", "last"));
+    must(tx.commit());
+  }
+  void replace(ByteView old, ByteView bytes) {
+    const std::size_t at = must(read_file(disk, "/db")).find(old);
+    must(must(disk.open("/db", {.write = true}))->pwrite(bytes, at));
+  }
+
+  const std::string huge = std::string(1 << 20, 'h') + "the end";
+  truss::testing::SimFileSystem disk;
+  std::unique_ptr<DB> db = must(DB::open(disk, "/db", {}));
+};
+
+TEST_CASE_FIXTURE(MixedLeaf, "checksums: a huge value is verified only by the reads that need it") {
+  Tx tx = must(db->begin_read());
+  const Bucket bucket = bucket_of(tx, "b");
+  CHECK((get(bucket, "m-huge") == huge));
+  CHECK(get(bucket, "n") == "(none)");
+  CHECK(pairs_of(bucket).size() == 4);
+  replace("the end", "THE END");
+  CHECK(get(bucket, "a-small") == "first");
+  CHECK(get(bucket, "y") == "(none)");
+  CHECK(must(bucket.bucket("x-nested")));
+  CHECK(bucket.get("m-huge").error().code == Code::kCorruption);
+  Cursor cursor = bucket.cursor();
+  CHECK(must(cursor.seek("y"))->value == "last");
+  CHECK(must(cursor.first())->value == "first");
+  CHECK(cursor.next().error().code == Code::kCorruption);
+  CHECK(must(cursor.seek("x-nested"))->is_bucket);
+  CHECK(cursor.prev().error().code == Code::kCorruption);
+  Tx write = must(db->begin_write());
+  CHECK(get(bucket_of(write, "b"), "z-small") == "last");
+  CHECK(bucket_of(write, "b").put("z-small", "new").error().code == Code::kCorruption);
+}
+
+TEST_CASE_FIXTURE(MixedLeaf,
+                  "checksums: no corruption in a leaf with a huge value gives a wrong result") {
+  ByteView key = "m-huge";
+  SUBCASE("a lower key") { replace("m-huge", "c"); }
+  SUBCASE("a higher key") { replace("m-huge", "p"); }
+  SUBCASE("a key out of order") { replace("m-huge", "~"); }
+  SUBCASE("a small value") {
+    key = "a-small";
+    replace("first", "F");
+  }
+  Tx tx = must(db->begin_read());
+  const Bucket bucket = bucket_of(tx, "b");
+  CHECK_FALSE(bucket.get(key));
+  CHECK_FALSE(bucket.get("c-huge"));
+  CHECK_FALSE(bucket.cursor().seek(key));
+}
+
 TEST_CASE("checksums: a flipped bit anywhere gives correct data or a located error") {
   for (const bool adopted : {false, true}) {
     ChecksummedFile file(adopted);
