@@ -1,5 +1,5 @@
 // Writes an entry to a write-ahead log in etcd's format and reads it back. The entry is durable
-// when save() returns.
+// when save() returns, and reading fails if the disk has lost it since.
 #include "truss/wal/wal.h"
 
 #include <iostream>

@@ -33,7 +33,7 @@ Result<wal::ReadResult> read(FileSystem& fs, const std::string& dir, raft::Snaps
 Result<> rewrite_log(FileSystem& fs, const std::string& from, const std::string& to,
                      std::uint64_t segment_bytes) {
   SystemProcess process;
-  wal::Options options;
+  wal::Options options{.sync_record = false};
   options.segment_bytes = segment_bytes;
   raft::SnapshotMark start;
   TRUSS_ASSIGN(const auto contents, read(fs, from, start));

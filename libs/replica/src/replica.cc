@@ -25,6 +25,7 @@ Options with_safeguards(Options options) {
   config.check_quorum = true;          // A leader that is cut off would keep accepting proposals.
   config.step_down_on_removal = true;  // A removed leader would reject every write.
   if (config.max_size_per_message == raft::kNoLimit) config.max_size_per_message = 1 << 20;
+  options.wal.sync_record = false;  // LogDirectory starts it after it has accepted the directory.
   return options;
 }
 

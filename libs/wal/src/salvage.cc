@@ -93,7 +93,7 @@ void use_record(const LogSummary& log, const VerifiedLog& verified, Salvage& out
   const bool set_back =
       !out.corruption.empty() && !outdates_record(out) && is_behind(out.last, record.log.last());
   if (cut_short || set_back || (covered && verified.may_lack_entries)) out.last = record.log.last();
-  out.identity = record.identity;
+  if (record.identity.node_id != raft::kNoNode) out.identity = record.identity;
   out.state = merge_states(out.state, record.state);
   out.end_known |= covered;
   if (!cut_short) return;
@@ -142,7 +142,8 @@ Salvage salvage(const LogSummary& log, std::optional<SyncRecord> record) {
   VerifiedLog verified = log.verified;
   Salvage out;
   if (verified.has_identity) out.identity = log.identity;
-  if (record && (!verified.has_identity || log.identity == record->identity))
+  if (record &&
+      (!verified.has_identity || log.identity.value_or(log.other_identity) == record->identity))
     out.record = std::move(record);
   out.state = verified.state;
   out.last = last_entry_of(log);

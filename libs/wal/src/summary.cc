@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "truss/raft/codec.h"
+#include "truss/wal/sync_record.h"
 #include "truss/wal/unfinished_write.h"
 
 namespace truss::wal {
@@ -59,6 +60,7 @@ class Summarizer {
       if (const auto identity = decode_identity(record.data); identity && !out_.identity)
         out_.identity = *identity;
       out_.other_programs = !out_.identity;
+      if (out_.other_programs && good) out_.other_identity = sync_identity(record.data);
       verified_.has_identity |= salvages;
     } else if (record.type == RecordType::kEntry) {
       if (const auto entry = inspect::peek_entry(record.data)) {

@@ -33,6 +33,10 @@ std::optional<raft::Term> LogTerms::term_at(raft::Index index) const {
   return std::nullopt;
 }
 
+Identity sync_identity(ByteView metadata) {
+  return decode_identity(metadata).value_or(Identity{raft::kNoNode, crc32c(metadata)});
+}
+
 void encode_sync_record(const SyncRecord& record, std::string& out) {
   out.assign(kSyncRecordBytes, '\0');
   char* next = out.data();

@@ -20,6 +20,7 @@ class SyncRecorder {
   void start(FileSystem& fs, const std::string& dir, const Identity& identity,
              Executor* background);
   void stop();
+  bool started() const { return fs_ != nullptr; }
 
   /// The log restarts after `mark`.
   void reset(raft::SnapshotMark mark);

@@ -114,6 +114,13 @@ void Wal::Impl::mark_durable() {
   recorder.offer({tail().name.sequence, offset, frames.crc(), last_index});
 }
 
+void Wal::Impl::start_recorder() {
+  if (!options.sync || recorder.started()) return;
+  recorder.start(fs, dir, sync_identity(metadata), options.allocator);
+  mark_durable();
+  recorder.store_resume_point(from.index);
+}
+
 void Wal::Impl::begin_segment(File& file) {
   frames.next_file();
   frames.add_crc();
@@ -238,11 +245,7 @@ void Wal::record_syncs() {
   Impl& w = *impl_;
   TRUSS_CHECK(!w.readable && !w.closed, "record_syncs requires a WAL that is open for writing");
   if (w.dirty()) sync();
-  const auto identity = decode_identity(w.metadata);
-  if (!identity || !w.options.sync) return;
-  w.recorder.start(w.fs, w.dir, *identity, w.options.allocator);
-  w.mark_durable();
-  w.recorder.store_resume_point(w.from.index);
+  w.start_recorder();
 }
 
 void Wal::forget_resume_point() { impl_->recorder.forget_resume_point(); }

@@ -89,6 +89,7 @@ Result<std::unique_ptr<Wal>> Wal::create(FileSystem& fs, Process& process, std::
   impl->offset = impl->bytes_written = bytes;
   impl->syncs = options.sync ? 1 : 0;
   impl->claim_tail();
+  if (options.sync_record) impl->start_recorder();
   impl->next.prepare();
   return std::unique_ptr<Wal>(new Wal(std::move(impl)));
 }

@@ -87,6 +87,8 @@ struct Wal::Impl {
   /// Writes CRC, METADATA and, unless empty, STATE at the head of a new segment and syncs it.
   void begin_segment(File& file);
   void mark_durable();
+  /// Writes the sync record now and after each later sync. Everything appended must be on disk.
+  void start_recorder();
 };
 
 }  // namespace truss::wal

@@ -37,7 +37,7 @@ Result<std::string> begun_block(const HeldSegment& segment, std::uint64_t end) {
 std::uint64_t confirmed_offset(FileSystem& fs, const std::string& dir, const HeldSegment& tail,
                                const ReadResult& log) {
   const auto record = read_sync_record(fs, dir);
-  const bool confirms = record && decode_identity(log.metadata) == record->identity &&
+  const bool confirms = record && sync_identity(log.metadata) == record->identity &&
                         record->end.sequence == tail.name.sequence &&
                         record->end.offset <= log.report.tail_offset;
   return confirms ? record->end.offset : 0;
@@ -167,6 +167,7 @@ Result<> Wal::Impl::continue_after(const ReadResult& log) {
   for (const ResumePoint& point : log.report.resume_points) recorder.offer(point);
   mark_durable();
   claim_tail();
+  if (options.sync_record) start_recorder();
   readable = false;
   return {};
 }

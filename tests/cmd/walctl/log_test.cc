@@ -23,7 +23,7 @@ class LiveLog {
   LiveLog()
       : wal_(wal::Wal::create(files_, process_, dir_ / "wal",
                               wal::encode_identity({raft::NodeId(1), 2}),
-                              {.segment_bytes = 800, .limits = {}})
+                              {.segment_bytes = 800, .sync_record = false})
                  .value()) {}
 
   std::string dir() const { return dir_ / "wal"; }

@@ -29,7 +29,7 @@ class Target {
     TRUSS_CHECK(summary.has_value());
     static_cast<void>(salvage(*summary, std::nullopt));
     const auto before = read_log(fs_, "/w", {});
-    auto opened = open_and_read(fs_, process_, "/w", {}, {});
+    auto opened = open_and_read(fs_, process_, "/w", {}, {.sync_record = false});
     TRUSS_CHECK(opened.has_value() == before.has_value());
     if (!opened) {
       TRUSS_CHECK(read_file(fs_, path_).value() == bytes, "a refused log was changed");

@@ -53,6 +53,55 @@ TEST_CASE_FIXTURE(TestLog, "defaults: no reader drops synced entries") {
   CHECK(open_and_read(fs, process, dir, {}, options).value().contents.entries.size() == 1);
 }
 
+TEST_CASE("defaults: a lost end is noticed with any metadata") {
+  for (const std::string& metadata :
+       {encode_identity({raft::NodeId(1), 1}), std::string(), std::string("my service")}) {
+    for (const bool reopened : {false, true}) {
+      CAPTURE(metadata);
+      CAPTURE(reopened);
+      TestLog log;
+      if (!reopened) log.options.sync_record = Options().sync_record;
+      log.create(metadata);
+      log.save({entry(1, 1)}, hard_state(1, 1, 0));
+      log.options.sync_record = Options().sync_record;
+      if (reopened) log.reopen();
+      const std::string before = log.bytes_of(kFirstSegment);
+      log.save({entry(1, 2)});
+      log.wal.reset();
+      CHECK(read_log(log.fs, log.dir, {}).value().entries.size() == 2);
+      log.overwrite(kFirstSegment, before, 0);
+      CHECK_FALSE(read_log(log.fs, log.dir, {}).has_value());
+      const auto opened = open_and_read(log.fs, log.process, log.dir, {}, log.options);
+      REQUIRE_FALSE(opened.has_value());
+      CHECK(opened.error().code == Code::kCorruption);
+
+      log.options.refuse_synced_hole = false;
+      CHECK(log.reopen().entries.size() == 1);
+      CHECK(read_log(log.fs, log.dir, {}).has_value());
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(TestLog, "defaults: the sync record of a WAL with other metadata is ignored") {
+  options.sync_record = true;
+  create("my service");
+  save({entry(1, 1)}, hard_state(1, 1, 0));
+  const std::string record = bytes_of("last-sync");
+  dir = "/data/other";
+  create("my other service");
+  overwrite("last-sync", record, 0);
+  CHECK(reopen().entries.empty());
+}
+
+TEST_CASE_FIXTURE(TestLog, "defaults: a writer can postpone the sync record") {
+  create();
+  save({entry(1, 1)}, hard_state(1, 1, 0));
+  reopen();
+  CHECK_FALSE(exists(fs, path("last-sync")));
+  wal->record_syncs();
+  CHECK(exists(fs, path("last-sync")));
+}
+
 TEST_CASE_FIXTURE(TestLog, "defaults: a finished segment that begins with zeros is corrupt") {
   create();
   save({entry(1, 1, std::string(options.segment_bytes, 'x'))}, hard_state(1, 1, 0));

@@ -26,12 +26,12 @@ inline raft::SnapshotMark mark(std::uint64_t index, std::uint64_t term) {
   return {raft::Index(index), raft::Term(term)};
 }
 
-/// A log in /data/wal of a simulated disk.
+/// A log in /data/wal of a simulated disk. Like etcd, it writes no sync record unless a test asks.
 struct TestLog {
   testing::SimFileSystem fs;
   testing::SimProcess process;
   std::string dir = "/data/wal";
-  Options options;
+  Options options{.sync_record = false};
   std::unique_ptr<Wal> wal;
 
   TestLog() {

@@ -88,9 +88,10 @@ Result<> write_log(FileSystem& fs, Process& process, Logger& log, const RestoreP
   const raft::Snapshot snapshot = founding_snapshot(plan);
   if (parent_path(staging.wal) != staging.member)
     TRUSS_TRY(make_dirs(fs, parent_path(staging.wal)));
-  TRUSS_ASSIGN(auto wal,
-               wal::Wal::create(fs, process, staging.wal,
-                                wal::encode_identity({plan.self, plan.cluster.value()}), {}));
+  // A sync record would say that a member has run in this directory.
+  TRUSS_ASSIGN(auto wal, wal::Wal::create(fs, process, staging.wal,
+                                          wal::encode_identity({plan.self, plan.cluster.value()}),
+                                          {.sync_record = false}));
   // The vote goes to the smallest id, as etcd's own restore has it.
   wal->save({raft::Term{1}, plan.members.front().id, snapshot.metadata.index},
             cluster::founding_entries(plan.members));

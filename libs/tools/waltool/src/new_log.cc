@@ -37,6 +37,7 @@ Result<NewLog> NewLog::create(FileSystem& fs, tool::Names& names, Process& proce
     TRUSS_TRY(remove_own_directory(fs, path));  // of a run that was broken off
     wal::Options options;
     options.segment_bytes = bytes;
+    options.sync_record = false;  // The member writes it when it has started.
     return wal::Wal::create(fs, process, path, wal::encode_identity(identity), options);
   };
   auto made = make(segment_bytes);

@@ -276,7 +276,8 @@ TEST_CASE_FIXTURE(ReservedVolume, "after a restart, a full WAL continues in its 
   truss::testing::SimRuntime world(1);
   truss::testing::SimMember member(world, "m");
   const auto allocator = member.make_executor("allocator");
-  const wal::Options options{.segment_bytes = 2 * kMiB, .limits = {}, .allocator = allocator.get()};
+  const wal::Options options{
+      .segment_bytes = 2 * kMiB, .allocator = allocator.get(), .sync_record = false};
   const auto write = [&](wal::Wal& log, std::uint64_t index) {
     const raft::Entry entry{raft::Term(1), raft::Index(index), raft::EntryType::kNormal,
                             SharedBytes::copy(std::string(kMiB + kMiB / 2, 'x'))};
@@ -302,7 +303,8 @@ TEST_CASE_FIXTURE(ReservedVolume, "a power failure during a cut leaves the WAL a
   truss::testing::SimRuntime world(1);
   truss::testing::SimMember member(world, "m");
   const auto allocator = member.make_executor("allocator");
-  const wal::Options options{.segment_bytes = 64 << 10, .limits = {}, .allocator = allocator.get()};
+  const wal::Options options{
+      .segment_bytes = 64 << 10, .allocator = allocator.get(), .sync_record = false};
   const auto write = [](wal::Wal& log, std::uint64_t index, std::size_t bytes) {
     const raft::Entry entry{raft::Term(1), raft::Index(index), raft::EntryType::kNormal,
                             SharedBytes::copy(std::string(bytes, 'x'))};
@@ -339,7 +341,7 @@ TEST_CASE_FIXTURE(ReservedVolume, "a power failure during a cut leaves the WAL a
 TEST_CASE_FIXTURE(ReservedVolume, "the repair of a torn tail leaves the WAL its reserve") {
   truss::testing::SimRuntime world(1);
   truss::testing::SimMember member(world, "m");
-  const wal::Options options{.segment_bytes = 2 * kMiB, .limits = {}};
+  const wal::Options options{.segment_bytes = 2 * kMiB, .sync_record = false};
   const auto open = [&] {
     return wal::open_and_read(*files, member.process(), "/wal", {}, options).value();
   };

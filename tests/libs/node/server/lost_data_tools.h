@@ -85,7 +85,7 @@ inline void restore(PeerCluster& cluster, const std::vector<std::string>& names)
     NullLogger logger;
     REQUIRE(snap::Snapshotter(disk, logger, "/data/member/snap").save(snapshot));
     truss::testing::SimProcess process;
-    wal::Options options;
+    wal::Options options{.sync_record = false};
     options.segment_bytes = cluster.config(name).wal_segment_bytes;
     const std::string identity = wal::encode_identity({id, cluster_id.value()});
     const auto log = wal::Wal::create(disk, process, "/data/member/wal", identity, options).value();

@@ -209,7 +209,7 @@ TEST_CASE_FIXTURE(RandomMessages, "the WAL writes and reads the records of wal.p
   }
   testing::SimFileSystem disk;
   testing::SimProcess process;
-  wal::Options options;
+  wal::Options options{.sync_record = false};
   options.segment_bytes = 1 << 20;
   const auto log =
       wal::Wal::create(disk, process, "/wal", wal::encode_identity({}), options).value();

@@ -82,8 +82,9 @@ TEST_CASE("sizes are recorded from a log that is in use, which stays as it is") 
   PosixFileSystem files;
   SystemProcess process;
   REQUIRE(files.make_dir(dir / "member", 0700).has_value());
-  const auto log = wal::Wal::create(files, process, dir / "member/wal",
-                                    wal::encode_identity({raft::NodeId(1), 2}), {});
+  const auto log =
+      wal::Wal::create(files, process, dir / "member/wal",
+                       wal::encode_identity({raft::NodeId(1), 2}), {.sync_record = false});
   REQUIRE(log.has_value());
   std::vector<raft::Entry> entries;
   for (std::uint64_t i = 1; i <= 40; ++i) {

@@ -54,7 +54,7 @@ Verdict judge(SimFileSystem& disk, const std::string& wal_dir) {
   truss::testing::SimProcess process;
   truss::testing::MemoryLogger logger;
   const std::string wal = wal_dir.empty() ? "/var/d/member/wal" : wal_dir;
-  const auto log = wal::open_and_read(disk, process, wal, {}, wal::Options{});
+  const auto log = wal::open_and_read(disk, process, wal, {}, {.sync_record = false});
   if (!log) return "log: " + log.error().message;
   if (log->repaired || log->contents.entries.size() != 1) return "the log is not whole";
   snap::Snapshotter snapshotter(disk, logger, "/var/d/member/snap");

@@ -59,7 +59,7 @@ TEST_CASE("one of three members: ids, log, .snap and db say the same") {
   CHECK(made.revision == 271);
 
   wal::OpenedWal log =
-      wal::open_and_read(posix, process, dir / "n2/member/wal", {}, wal::Options{}).value();
+      wal::open_and_read(posix, process, dir / "n2/member/wal", {}, {.sync_record = false}).value();
   CHECK(log.contents.entries.size() == 3);
   CHECK(log.contents.hard_state ==
         raft::HardState{raft::Term{1}, raft::NodeId(0x15f69813d71a9369), raft::Index{3}});

@@ -124,7 +124,7 @@ struct Site {
   std::unique_ptr<wal::Wal> write_log(const std::string& dir, const History& past,
                                       std::uint64_t nth = 0, std::size_t purged = 0) {
     REQUIRE(make_dirs(disk, place(dir).snap));
-    wal::Options options;
+    wal::Options options{.sync_record = false};
     options.segment_bytes = 16 << 10;
     auto log =
         wal::Wal::create(disk, process, place(dir).wal,
@@ -477,7 +477,7 @@ TEST_CASE("fsck: unreadable files and another program's WAL are not reported as 
     CHECK(site.type({"fsck", "/m"}) == 3);
     CHECK_MESSAGE(site.says("ermission"), site.said);
   }
-  wal::Options options;
+  wal::Options options{.sync_record = false};
   options.segment_bytes = 4096;
   REQUIRE(make_dirs(site.disk, "/raft"));
   wal::Wal::create(site.disk, site.process, "/raft/wal-v3-encrypted", nested(2, "a node"), options)

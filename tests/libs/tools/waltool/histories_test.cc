@@ -44,7 +44,7 @@ struct Cluster {
     for (std::uint64_t i = 1; i <= 5; ++i) entries.push_back(entry(i, put("common")));
     entries.insert(entries.end(), more.begin(), more.end());
     const std::string dir = "/" + std::to_string(logs.size());
-    wal::Options options;
+    wal::Options options{.sync_record = false};
     options.segment_bytes = 4096;
     auto wal =
         wal::Wal::create(fs, process, dir, wal::encode_identity({raft::NodeId(1), 7}), options)

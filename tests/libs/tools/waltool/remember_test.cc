@@ -45,7 +45,8 @@ struct Member {
 
   /// Appends `count` puts that are not committed, and makes remember() raise the revision.
   void bump_after_puts(std::uint64_t count) {
-    const auto opened = wal::open_and_read(disk, process, dir.wal, {}, {}).value();
+    const auto opened =
+        wal::open_and_read(disk, process, dir.wal, {}, {.sync_record = false}).value();
     const raft::HardState state = opened.contents.hard_state;
     const std::string put("\x22\x06\x0a\x01k\x12\x01v", 8);
     std::vector<raft::Entry> puts;

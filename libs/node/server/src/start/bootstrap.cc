@@ -38,6 +38,7 @@ wal::Options wal_options(const Config& config, CompatLevel level, Executor& allo
   options.limits = read_limits(config, level);
   options.sync = !config.unsafe_no_fsync;
   options.allocator = &allocator;
+  options.sync_record = false;  // A refused start must keep the old one; see record_wal_origin().
   return options;
 }
 

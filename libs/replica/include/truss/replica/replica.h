@@ -48,7 +48,7 @@ struct Options {
   /// The entries before a snapshot that stay in memory. A follower that lags further receives the
   /// snapshot.
   std::uint64_t catch_up_entries = 5'000;
-  wal::Options wal{};
+  wal::Options wal{};  ///< the replica writes the sync record even if `sync_record` is false
   /// Lets open() create the log in a directory that has none. Set this only for a node's first
   /// start. Otherwise, a node that has lost its volume can bootstrap a second cluster.
   bool create_if_missing = false;

@@ -74,6 +74,7 @@ struct LogSummary : LogOutline {
   std::uint64_t entry_records = 0;
   std::uint64_t entry_bytes = 0;
   bool other_programs = false;  ///< the metadata is not etcd's, so another program wrote the WAL
+  Identity other_identity{};    ///< sync_identity() of that program's metadata
 };
 
 struct ScanOptions {

@@ -49,9 +49,13 @@ struct LogTerms {
   raft::Index last_index;
 };
 
+/// Returns what ties a sync record to the WAL with this metadata. That is etcd's identity, or for
+/// any other metadata no node ID and the CRC-32C of the metadata as the cluster ID.
+Identity sync_identity(ByteView metadata);
+
 struct SyncRecord {
-  Identity identity;
-  Position end;  ///< the WAL was synced up to here
+  Identity identity;  ///< see sync_identity()
+  Position end;       ///< the WAL was synced up to here
   raft::HardState state;
   LogTerms log;
 };

@@ -21,7 +21,7 @@ namespace truss::wal {
 struct Options {
   /// A segment is cut once it is this long, so it may exceed it by one batch.
   std::uint64_t segment_bytes = 64'000'000;
-  ReadLimits limits;
+  ReadLimits limits{};
   /// False is --unsafe-no-fsync: nothing is ever synced.
   bool sync = true;
   /// Reading fails if entries have vanished that were provably synced (see ReadLimits). etcd opens
@@ -32,6 +32,10 @@ struct Options {
   /// The unit of synced writes on a file system that does not implement SectorSizes. It must be a
   /// power of two up to 4096.
   std::size_t sector_bytes = kDirectAlign;
+  /// Describes each sync in the file `last-sync`, so that reading also notices the loss of the last
+  /// records. That costs one small write to the page cache for each sync. With false, the WAL
+  /// leaves the file alone until Wal::record_syncs(). The option has no effect without `sync`.
+  bool sync_record = true;
 };
 
 /// A place between two records from which a reader can continue, as from the start of a segment.
@@ -90,7 +94,7 @@ class Wal {
  public:
   /// Creates a log in `dir`, which may already exist, be a mount point and hold other files. After
   /// a crash there is a complete log or none. The parent directory must exist.
-  /// \param metadata  payload of METADATA, see encode_identity
+  /// \param metadata  payload of METADATA: any bytes, or encode_identity() for etcd
   /// *Errors:* kAlreadyExists if there is a log; kFailedPrecondition if one is being made;
   /// kInvalidArgument for options that cannot work; I/O.
   /// *Durability:* log, its name and its directory are on disk.
@@ -149,9 +153,8 @@ class Wal {
   /// does this automatically; call it before append().
   void commit_snapshot(const raft::HardState& state);
 
-  /// From now on, describes each sync in the sync record (see sync_record.h), which also proves the
-  /// loss of the last records. Syncs first if dirty(). Requires metadata from encode_identity().
-  /// Does nothing without Options::sync.
+  /// Starts the sync record (see sync_record.h) of a WAL that was opened without
+  /// Options::sync_record. Syncs first if dirty(). Writes no record without Options::sync.
   void record_syncs();
   /// Removes the resume point from the sync record and stores no other, so that the next start
   /// reads the whole WAL (see resume.h).

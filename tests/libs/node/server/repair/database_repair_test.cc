@@ -187,7 +187,7 @@ TEST_CASE("WAL survey: an unusual order is intact, and a wrong type hides no lat
   truss::testing::SimProcess process;
   REQUIRE(disk.make_dir("/data"));
   REQUIRE(disk.make_dir("/data/member"));
-  wal::Options options;
+  wal::Options options{.sync_record = false};
   options.segment_bytes = 64 << 10;
   const auto log =
       wal::Wal::create(disk, process, dir, wal::encode_identity({raft::NodeId(7), 9}), options)

@@ -60,7 +60,7 @@ void write(SimFileSystem& disk, const std::string& path, ByteView bytes, std::ui
 /// A put through the v2 API at the end of the log, committed.
 void append_v2_put(SimFileSystem& disk, std::string_view path) {
   truss::testing::SimProcess process;
-  auto log = wal::open_and_read(disk, process, "/data/member/wal", {}, {});
+  auto log = wal::open_and_read(disk, process, "/data/member/wal", {}, {.sync_record = false});
   REQUIRE(log);
   const raft::Entry& last = log->contents.entries.back();
   const raft::Entry put{last.term, last.index + 1, raft::EntryType::kNormal,

@@ -127,7 +127,9 @@ TEST_CASE("a wiped member whose term has risen abstains across restarts, and the
   wipe_a_witness(cluster);
   cluster.stop("b");
   truss::testing::SimProcess process;
-  auto log = wal::open_and_read(cluster.disk("b"), process, "/data/member/wal", {}, {}).value();
+  auto log =
+      wal::open_and_read(cluster.disk("b"), process, "/data/member/wal", {}, {.sync_record = false})
+          .value();
   log.wal->save({raft::Term{3}, raft::kNoNode, log.contents.hard_state.commit}, {});
   log.wal->close();
   REQUIRE(cluster.start("c"));
