@@ -89,7 +89,7 @@ bool is_stored(File& uncached, ByteView bytes, std::uint64_t offset) {
 
 ReadLimits limits_of(const Options& options) {
   ReadLimits limits = options.limits;
-  limits.refuse_synced_hole &= options.refuse_synced_hole && options.sync;
+  limits.refuse_synced_hole &= options.sync;
   return limits;
 }
 

@@ -49,7 +49,7 @@ TEST_CASE_FIXTURE(TestLog, "defaults: no reader drops synced entries") {
   CHECK(refused(repair(fs, dir)));
   CHECK(refused(open_and_read(fs, process, dir, {}, {})));
   CHECK((bytes_of(kFirstSegment) == before));
-  options.refuse_synced_hole = false;
+  options.limits.refuse_synced_hole = false;
   CHECK(open_and_read(fs, process, dir, {}, options).value().contents.entries.size() == 1);
 }
 
@@ -75,7 +75,7 @@ TEST_CASE("defaults: a lost end is noticed with any metadata") {
       REQUIRE_FALSE(opened.has_value());
       CHECK(opened.error().code == Code::kCorruption);
 
-      log.options.refuse_synced_hole = false;
+      log.options.limits.refuse_synced_hole = false;
       CHECK(log.reopen().entries.size() == 1);
       CHECK(read_log(log.fs, log.dir, {}).has_value());
     }

@@ -88,7 +88,7 @@ TEST_CASE("a lost sector under later saves is damage, and left as it is") {
     CHECK(log.bytes_of(kFirstSegment) == before);
     CHECK(log.files().size() == 1);
 
-    log.options.refuse_synced_hole = false;  // as etcd: cut, and forget
+    log.options.limits.refuse_synced_hole = false;  // as etcd: cut, and forget
     CHECK(log.opened()->contents.entries.size() == lost - 1);
   }
 }
@@ -104,7 +104,7 @@ TEST_CASE("a zeroed length field under later saves is damage too") {
   const std::string before = log.bytes_of(kFirstSegment);
   CHECK_FALSE(log.opened().has_value());
   CHECK(log.bytes_of(kFirstSegment) == before);
-  log.options.refuse_synced_hole = false;
+  log.options.limits.refuse_synced_hole = false;
   CHECK(log.opened()->contents.entries.size() == 4);
 }
 

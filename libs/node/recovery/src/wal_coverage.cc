@@ -236,8 +236,8 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
   }
   wal::Options options;
   options.segment_bytes = config.wal_segment_bytes;
-  options.sync_record = false;         // The member writes it when it has started.
-  options.refuse_synced_hole = false;  // `wal.intact` has decided that, with more evidence.
+  options.sync_record = false;                // The member writes it when it has started.
+  options.limits.refuse_synced_hole = false;  // `wal.intact` has decided that, with more evidence.
   TRUSS_ASSIGN(const wal::OpenedWal log,
                wal::open_and_read(environment.files, environment.process, dir.wal,
                                   newest_committed_snapshot(wal), options));

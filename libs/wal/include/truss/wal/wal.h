@@ -21,12 +21,10 @@ namespace truss::wal {
 struct Options {
   /// A segment is cut once it is this long, so it may exceed it by one batch.
   std::uint64_t segment_bytes = 64'000'000;
+  /// Its `refuse_synced_hole` has no effect without `sync`.
   ReadLimits limits{};
   /// False is --unsafe-no-fsync: nothing is ever synced.
   bool sync = true;
-  /// Reading fails if entries have vanished that were provably synced (see ReadLimits). etcd opens
-  /// such a log and forgets the entries. The option has no effect without `sync`.
-  bool refuse_synced_hole = true;
   /// Where the next segment is preallocated; null: by the WAL's own thread, when it cuts.
   Executor* allocator = nullptr;
   /// The unit of synced writes on a file system that does not implement SectorSizes. It must be a
