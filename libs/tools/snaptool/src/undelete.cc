@@ -11,6 +11,7 @@
 
 #include "object_plan.h"
 #include "truss/client/error_kind.h"
+#include "truss/client/txn.h"
 #include "truss/common/json_writer.h"
 #include "truss/proto/rpc.pb.h"
 #include "truss/snaptool/diff.h"
@@ -26,9 +27,22 @@ using Kind = UndeleteStep::Kind;
 constexpr std::size_t kMaxOps = 64;
 constexpr std::uint64_t kMaxBytes = 512u << 10;
 
+/// A put that applies only if its key still has `mod_revision`, which is 0 for an absent key.
+struct GuardedPut {
+  std::string key;
+  std::string value;
+  std::int64_t mod_revision = 0;
+  std::int64_t lease = 0;
+};
+
+void add_put(GuardedPut put, client::Txn& txn) {
+  txn.when.push_back(client::Compare::mod_revision(put.key, client::Is::kEqual, put.mod_revision));
+  txn.then.emplace_back(client::Put{std::move(put.key), std::move(put.value), put.lease});
+}
+
 /// A write that waits for its transaction.
 struct Write {
-  Client::GuardedPut put;
+  GuardedPut put;
   Kind kind = Kind::kRestore;
   bool lost_lease = false;
   bool unreadable = false;
@@ -100,7 +114,7 @@ std::size_t number_bytes(std::uint64_t number) {
 }
 
 /// Returns by how much a transaction with one guarded put is larger than the plain put.
-std::size_t guard_bytes(const Client::GuardedPut& put) {
+std::size_t guard_bytes(const GuardedPut& put) {
   const auto field = [](std::size_t bytes) { return 1 + number_bytes(bytes) + bytes; };
   const auto number = [](std::int64_t n) {
     return 1 + number_bytes(static_cast<std::uint64_t>(n));
@@ -328,7 +342,7 @@ class Undeleter {
     return found.kvs.empty() ? client::KeyValue() : std::move(found.kvs.front());
   }
   /// Checks the guard before and after a plain put, and returns whether the put stands.
-  Result<bool> put_unguarded(const Client::GuardedPut& put) {
+  Result<bool> put_unguarded(const GuardedPut& put) {
     TRUSS_ASSIGN(const auto before, key_at(put.key, 0));
     if (before.mod_revision != put.mod_revision) return false;
     TRUSS_ASSIGN(const client::Header header, to_.put(put.key, put.value, put.lease));
@@ -342,12 +356,12 @@ class Undeleter {
     return false;
   }
   Result<bool> commit(std::span<const Write> batch) {
-    std::vector<Client::GuardedPut> puts;
-    for (const Write& write : batch) puts.push_back(write.put);
-    TRUSS_ASSIGN(const auto header, to_.put_guarded(puts));
-    if (!header) return false;
+    client::Txn txn;
+    for (const Write& write : batch) add_put(write.put, txn);
+    TRUSS_ASSIGN(const client::TxnResult result, client::commit(to_, txn));
+    if (!result.succeeded) return false;
     ++counts.transactions;
-    counts.revision = header->revision;
+    counts.revision = result.header.revision;
     return true;
   }
   /// Has the member check a batch without applying it. The request enters the WAL, so it carries no
@@ -358,13 +372,14 @@ class Undeleter {
     // A negative number has a longer encoding.
     const std::size_t extra = number_bytes(static_cast<std::uint64_t>(kImpossibleRevision)) -
                               number_bytes(static_cast<std::uint64_t>(largest.put.mod_revision));
-    std::vector<Client::GuardedPut> puts;
+    client::Txn txn;
     for (const Write& write : batch) {
-      puts.push_back({write.put.key, "", kImpossibleRevision, write.put.lease});
+      GuardedPut put{write.put.key, "", kImpossibleRevision, write.put.lease};
       if (&write == &largest && write.bytes() > largest_accepted_)
-        puts.back().value.resize(std::max(write.put.value.size(), extra) - extra);
+        put.value.resize(std::max(write.put.value.size(), extra) - extra);
+      add_put(std::move(put), txn);
     }
-    TRUSS_TRY(to_.put_guarded(puts));
+    TRUSS_TRY(client::commit(to_, txn));
     largest_accepted_ = std::max(largest_accepted_, largest.bytes());
     return true;
   }

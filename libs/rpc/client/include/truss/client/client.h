@@ -129,15 +129,6 @@ class Client {
                                           std::int64_t revision = 0, bool serializable = false);
   /// Returns: how many keys were deleted. `range_end` empty: one key.
   [[nodiscard]] Result<std::int64_t> remove(ByteView key, ByteView range_end = {});
-  /// A put that counts only if its key still has that mod revision; 0: if there is no such key.
-  struct GuardedPut {
-    std::string key;
-    std::string value;
-    std::int64_t mod_revision = 0;
-    std::int64_t lease = 0;  ///< 0 for none
-  };
-  /// All of them in one transaction; nullopt, and nothing done, if a guard didn't hold.
-  [[nodiscard]] Result<std::optional<Header>> put_guarded(const std::vector<GuardedPut>& puts);
   [[nodiscard]] Result<Header> compact(std::int64_t revision, bool physical);
   /// Returns: the lease's id.
   [[nodiscard]] Result<std::int64_t> grant_lease(std::int64_t ttl_seconds);
