@@ -20,6 +20,8 @@ struct Bucket::Impl {
         name(own_name),
         nesting(parent_bucket ? parent_bucket->nesting + 1 : 0) {}
 
+  static Impl& of(const Bucket& bucket) { return *bucket.impl_; }
+
   /// Takes root and sequence from the value of the bucket's element. Errors: kCorruption.
   Result<> read_value(ByteView value);
 

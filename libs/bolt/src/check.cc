@@ -163,7 +163,7 @@ Result<std::uint64_t> Database::check(const std::function<void(const std::string
   }
   TRUSS_ASSIGN(const Tx tx, begin_read());
   turn.reset();  // `report` may write
-  return check_state(tx.view(), tx.meta(), walk_threads(tx.meta()), report, live);
+  return check_state(bolt::view_of(tx), meta_of(tx), walk_threads(meta_of(tx)), report, live);
 }
 
 }  // namespace truss::bolt

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "truss/bolt/open_hints.h"
 #include "tx_impl.h"
 #include "write_back_pace.h"
 
@@ -27,7 +28,7 @@ class Database final : public std::enable_shared_from_this<Database> {
   Database(FileSystem& fs, std::string path, const Options& options, FatalHandler fatal);
 
   // -- open.cc
-  Result<> open();
+  Result<> open(const OpenHints& hints);
 
   // -- db.cc
   /// Rejects further commits. The file is closed as soon as no transaction is open.
@@ -95,7 +96,7 @@ class Database final : public std::enable_shared_from_this<Database> {
   Result<> choose_state(MetaChoice& choice) const;
   std::vector<Run> pages_of_older(const PageSet& used) const;
   void load_gap(Run run, const std::vector<Run>& held);
-  Result<> load_freelist(const View& view);
+  Result<> load_freelist(const View& view, const OpenHints& hints);
   unsigned walk_threads(const Meta& meta) const;
   Result<> store_missing_freelist();
   Result<std::shared_ptr<Mapping>> map(std::uint64_t wanted_bytes);

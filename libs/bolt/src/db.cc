@@ -41,8 +41,14 @@ void Database::close_if_unused_locked() {
 
 Result<std::unique_ptr<DB>> DB::open(FileSystem& fs, const std::string& path,
                                      const Options& options, FatalHandler fatal) {
+  return open_with_hints(fs, path, options, {}, std::move(fatal));
+}
+
+Result<std::unique_ptr<DB>> open_with_hints(FileSystem& fs, const std::string& path,
+                                            const Options& options, const OpenHints& hints,
+                                            FatalHandler fatal) {
   auto db = std::make_shared<Database>(fs, path, options, std::move(fatal));
-  TRUSS_TRY(db->open());
+  TRUSS_TRY(db->open(hints));
   return std::make_unique<OpenDatabase>(std::move(db));
 }
 

@@ -33,7 +33,7 @@ Result<std::string> Tx::Impl::image_head() const {
 }
 
 Result<> Tx::write_to(const std::function<Result<>(ByteView piece)>& sink) {
-  TRUSS_ASSIGN(const std::string head, image_head());
+  TRUSS_ASSIGN(const std::string head, image_head(*this));
   const Impl& tx = *impl_;
   const View& view = tx.view;
   if (!sink) return fail(Code::kInvalidArgument, "bolt " + *view.path + ": the sink is empty");

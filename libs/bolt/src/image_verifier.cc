@@ -11,6 +11,8 @@
 // file offset of the next expected byte.
 namespace truss::bolt {
 
+ImageVerifier::ImageVerifier(const Tx& tx) : tx_(Tx::Impl::of(tx)) {}
+
 /// Collects the offset and checksum of each page from the branch pages.
 Result<> ImageVerifier::list_pages() {
   std::vector<Page> pages;

@@ -18,8 +18,8 @@ constexpr std::uint32_t kFewElements = 8;
 
 Result<std::optional<ByteView>> ImmutableLookup::get(ByteView key) {
   KeyValue pair;
-  if (!bucket_.impl_->tx.done && (is_near(key) || descend(key)) && find_in_leaf(key, pair))
-      [[likely]]
+  if (!Bucket::Impl::of(bucket_).tx.done && (is_near(key) || descend(key)) &&
+      find_in_leaf(key, pair)) [[likely]]
     return pair.value;
   leaf_ = {};
   return bucket_.get(key);
@@ -34,7 +34,7 @@ bool ImmutableLookup::is_near(ByteView key) const {
 
 /// Finds the leaf for `key` without verifying any page.
 bool ImmutableLookup::descend(ByteView key) {
-  const Bucket::Impl& tree = *bucket_.impl_;
+  const Bucket::Impl& tree = Bucket::Impl::of(bucket_);
   if (!tree.root_checksum || tree.root == 0 || tree.tx.writable()) return false;
   next_ = 0;
   leaf_verified_ = false;
@@ -56,7 +56,7 @@ bool ImmutableLookup::descend(ByteView key) {
 /// Loads page `id` into `leaf_`. An exact lookup first requests the bytes that a search of the page
 /// touches, because a fault on a requested page does not trigger the kernel's read-ahead.
 bool ImmutableLookup::load(std::uint64_t id) {
-  const View& view = bucket_.impl_->tx.view;
+  const View& view = Bucket::Impl::of(bucket_).tx.view;
   if (!is_exact_ || id >= view.page_limit) return view.load(id, leaf_);
   request(view.base + id * view.page_size, view.page_size);
   if (!view.load(id, leaf_)) return false;
@@ -72,7 +72,7 @@ bool ImmutableLookup::load(std::uint64_t id) {
 }
 
 void ImmutableLookup::request(const char* start, std::uint64_t bytes) const {
-  const Tx::Impl& tx = bucket_.impl_->tx;
+  const Tx::Impl& tx = Bucket::Impl::of(bucket_).tx;
   // A length of zero would request the rest of the file.
   if (bytes > 0) tx.db->read_ahead(static_cast<std::uint64_t>(start - tx.view.base), bytes);
 }

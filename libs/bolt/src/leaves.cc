@@ -1,3 +1,5 @@
+#include "truss/bolt/leaves.h"
+
 #include <algorithm>
 #include <span>
 #include <utility>
@@ -107,33 +109,35 @@ Error not_reading(const Bucket::Impl& bucket) {
 
 }  // namespace
 
-Result<> Bucket::read_leaves(LeafReader& reader) const {
-  if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
-  const Tx::Impl::Pin pin(impl_->tx);
-  return LeafWalk(*impl_, reader).run();
+Result<> read_leaves(const Bucket& bucket, LeafReader& reader) {
+  const Bucket::Impl& tree = Bucket::Impl::of(bucket);
+  if (tree.tx.writable() || tree.tx.done) return Unexpected(not_reading(tree));
+  const Tx::Impl::Pin pin(tree.tx);
+  return LeafWalk(tree, reader).run();
 }
 
-Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
+Result<> read_leaves(const Bucket& bucket, std::span<LeafReader* const> readers) {
+  const Bucket::Impl& tree = Bucket::Impl::of(bucket);
   constexpr std::size_t kPagesEach = 64;
-  if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
-  const Tx::Impl::Pin pin(impl_->tx);
+  if (tree.tx.writable() || tree.tx.done) return Unexpected(not_reading(tree));
+  const Tx::Impl::Pin pin(tree.tx);
   if (readers.empty())
-    return fail(Code::kInvalidArgument, "bolt " + *impl_->tx.view.path + ": no reader was given");
-  if (impl_->root == 0) {
-    TRUSS_TRY(LeafWalk(*impl_, *readers[0]).run());
+    return fail(Code::kInvalidArgument, "bolt " + *tree.tx.view.path + ": no reader was given");
+  if (tree.root == 0) {
+    TRUSS_TRY(LeafWalk(tree, *readers[0]).run());
     readers[0]->finish();
     return {};
   }
-  LeafWalk alone(*impl_, *readers[0]);
+  LeafWalk alone(tree, *readers[0]);
   const Subtree root = alone.root();
   const std::size_t parts = readers.size();
-  TRUSS_ASSIGN(const auto parents, find_wide_level(*impl_, root, parts * kPagesEach));
+  TRUSS_ASSIGN(const auto parents, find_wide_level(tree, root, parts * kPagesEach));
   if (parents.empty()) return alone.all({&root, 1}).transform([&] { readers[0]->finish(); });
   const std::size_t pages = parents.back().last;
   std::vector<Result<>> outcomes(parts);
   const auto read = [&](std::size_t i) {
     const std::size_t first = pages * i / parts, last = pages * (i + 1) / parts;
-    outcomes[i] = read_level_part(*impl_, parents, first, last, *readers[i]);
+    outcomes[i] = read_level_part(tree, parents, first, last, *readers[i]);
   };
   std::vector<Thread> helpers;
   for (std::size_t i = 1; i < parts; ++i)

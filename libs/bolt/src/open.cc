@@ -131,7 +131,7 @@ void Database::load_gap(Run run, const std::vector<Run>& held) {
   load(end);
 }
 
-Result<> Database::load_freelist(const View& view) {
+Result<> Database::load_freelist(const View& view, const OpenHints& hints) {
   Freelist& list = writer_->freelist;
   auto read = read_freelist(view, state_.meta, *file_);
   // The tree says which pages are free, so a freelist with a wrong checksum loses nothing.
@@ -142,14 +142,14 @@ Result<> Database::load_freelist(const View& view) {
       used.for_each_gap(kFirstDataPage, state_.meta.high_water,
                         [&](Run run) { load_gap(run, held); });
     };
-    if (const PageSet* known = options_.reachable;
+    if (const PageSet* known = hints.reachable;
         known != nullptr && known->limit() == view.page_limit &&
-        (options_.reachable_txid == 0 || options_.reachable_txid == state_.meta.txid)) {
+        (hints.reachable_txid == 0 || hints.reachable_txid == state_.meta.txid)) {
       load_gaps(*known);
       return {};
     }
-    TRUSS_ASSIGN(const PageSet used, reachable_pages(view, state_.meta, walk_threads(state_.meta),
-                                                     options_.known_leaves));
+    TRUSS_ASSIGN(const PageSet used,
+                 reachable_pages(view, state_.meta, walk_threads(state_.meta), hints.known_leaves));
     load_gaps(used);
     return {};
   }
@@ -177,7 +177,7 @@ Result<> Database::store_missing_freelist() {
   return rewrite_freelist();
 }
 
-Result<> Database::open() {
+Result<> Database::open(const OpenHints& hints) {
   if (options_.page_size != 0 && !valid_page_size(options_.page_size)) {
     return fail(Code::kInvalidArgument, "bolt " + path_ + ": page size " +
                                             std::to_string(options_.page_size) +
@@ -195,7 +195,7 @@ Result<> Database::open() {
   TRUSS_TRY(claim_space(fs_, path_, state_.meta.high_water * page_size_));
   writer_ = std::make_unique<Writer>(options_, page_size_, state_.meta.high_water);
   to_cut_ = options_.defragment_pages > 0;  // a crash may have come before it
-  TRUSS_TRY(load_freelist(view_of(state_)));
+  TRUSS_TRY(load_freelist(view_of(state_), hints));
   count_pages();
   return store_missing_freelist();
 }

@@ -28,12 +28,12 @@ struct alignas(kDirectAlign) AlignedBlock {
 
 SequentialVerifier::Step SequentialVerifier::step(const Tx& tx, File& cached, File& disk) {
   if (phase_ == Phase::kList) return list(tx, cached);
-  if (phase_ == Phase::kCompare) return compare(tx.view().page_size, disk);
+  if (phase_ == Phase::kCompare) return compare(view_of(tx).page_size, disk);
   return phase_ == Phase::kRecheck ? recheck(tx, cached, disk) : Step();
 }
 
 SequentialVerifier::Step SequentialVerifier::list(const Tx& tx, File& cached) {
-  unverified_.resize(std::max<std::uint64_t>(unverified_.size(), tx.view().page_limit));
+  unverified_.resize(std::max<std::uint64_t>(unverified_.size(), view_of(tx).page_limit));
   std::uint64_t reads = kReadsPerBranch;
   const auto note = [&](std::uint64_t id, PageChecksum checksum) {
     if (checksum && id < unverified_.size()) {
@@ -43,7 +43,7 @@ SequentialVerifier::Step SequentialVerifier::list(const Tx& tx, File& cached) {
     ++reads;  // Only the walk itself can check this page.
     return true;
   };
-  Verified walked = scan(tx.view(), tx.meta(), position_, {0, &cached, note});
+  Verified walked = scan(view_of(tx), meta_of(tx), position_, {0, &cached, note});
   if (position_.done) phase_ = Phase::kCompare;
   return {std::move(walked.corrupt), reads, walked.bytes};
 }
@@ -98,10 +98,10 @@ SequentialVerifier::Step SequentialVerifier::recheck(const Tx& tx, File& cached,
     return false;
   };
   const VerifyPosition start = position_;
-  Verified walked = scan(tx.view(), tx.meta(), position_, {0, &cached, count});
+  Verified walked = scan(view_of(tx), meta_of(tx), position_, {0, &cached, count});
   if (suspects > 0) {
     position_ = start;
-    walked = scan(tx.view(), tx.meta(), position_, {0, &disk, is_suspect});
+    walked = scan(view_of(tx), meta_of(tx), position_, {0, &disk, is_suspect});
   }
   if (position_.done) phase_ = Phase::kDone;
   return {std::move(walked.corrupt), kReadsPerBranch + suspects, walked.bytes};

@@ -145,14 +145,15 @@ std::uint32_t SkimmedRecord::crc(std::uint32_t seed) const {
                         pair.key.size() + pair.value.size());
 }
 
-Result<> Bucket::skim(ByteView from, Skimmer& skimmer) const {
-  if (impl_->tx.writable() || impl_->tx.done) {
+Result<> skim(const Bucket& bucket, ByteView from, Skimmer& skimmer) {
+  const Bucket::Impl& tree = Bucket::Impl::of(bucket);
+  if (tree.tx.writable() || tree.tx.done) {
     return fail(
         Code::kFailedPrecondition,
-        "bolt " + *impl_->tx.view.path + ": a bucket can be skimmed only in a read transaction");
+        "bolt " + *tree.tx.view.path + ": a bucket can be skimmed only in a read transaction");
   }
-  const Tx::Impl::Pin pin(impl_->tx);
-  return SkimWalk(*impl_, from, skimmer).run();
+  const Tx::Impl::Pin pin(tree.tx);
+  return SkimWalk(tree, from, skimmer).run();
 }
 
 Result<> Bucket::remove_all(std::span<const ByteView> keys) {

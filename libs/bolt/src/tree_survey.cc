@@ -123,7 +123,7 @@ Result<PageSet> survey_tree(const View& view, const Meta& meta, File& file, Byte
 }
 
 Result<> survey_bucket(const Tx& tx, File& file, ByteView bucket, LeafVisitor& visitor) {
-  return survey_tree(tx.view(), tx.meta(), file, bucket, visitor, SurveyExtent::kOneBucket)
+  return survey_tree(view_of(tx), meta_of(tx), file, bucket, visitor, SurveyExtent::kOneBucket)
       .transform([](const PageSet&) {});
 }
 

@@ -158,12 +158,12 @@ void Tx::on_commit(std::function<void()> then) {
 void Tx::drop_resident() const {
   if (!impl().done) impl().view.map->drop_resident();
 }
-const View& Tx::view() const { return impl().view; }
-const Meta& Tx::meta() const { return impl().meta; }
 void Tx::rollback() {
   if (impl_) impl_->finish();
 }
 
-Result<std::string> Tx::image_head() const { return impl().image_head(); }
+const View& view_of(const Tx& tx) { return Tx::Impl::of(tx).view; }
+const Meta& meta_of(const Tx& tx) { return Tx::Impl::of(tx).meta; }
+Result<std::string> image_head(const Tx& tx) { return Tx::Impl::of(tx).image_head(); }
 
 }  // namespace truss::bolt

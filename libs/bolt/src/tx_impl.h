@@ -61,6 +61,8 @@ struct Tx::Impl : std::enable_shared_from_this<Impl> {
   Impl(const Meta& state, View file_view);
   ~Impl();
 
+  static Impl& of(const Tx& tx) { return tx.impl(); }
+
   bool writable() const { return writer != nullptr; }
   /// Errors: kFailedPrecondition if the transaction has ended.
   Result<> check_open() const;

@@ -118,7 +118,7 @@ Result<bool> erase_unused_space(File& file, const std::string& path) {
 Result<OnlineErasure::Status> OnlineErasure::step(DB& db) {
   if (!txid_) {
     TRUSS_ASSIGN(const auto newest,
-                 db.begin_read().transform([](const Tx& tx) { return tx.meta().txid; }));
+                 db.begin_read().transform([](const Tx& tx) { return meta_of(tx).txid; }));
     TRUSS_TRY(db.rewrite_meta_pages());
     txid_ = newest;
   }

@@ -8,11 +8,11 @@
 namespace truss::bolt {
 
 Verified verify_some(const Tx& tx, VerifyPosition& position, std::uint64_t max_bytes, File* disk) {
-  return scan(tx.view(), tx.meta(), position, {.max_bytes = max_bytes, .disk = disk});
+  return scan(view_of(tx), meta_of(tx), position, {.max_bytes = max_bytes, .disk = disk});
 }
 
 std::vector<Corruption> verify(const Tx& tx, File* disk) {
-  return scan_all(tx.view(), tx.meta(), {.disk = disk});
+  return scan_all(view_of(tx), meta_of(tx), {.disk = disk});
 }
 
 std::vector<Corruption> verify(const View& view, const Meta& meta) { return scan_all(view, meta); }

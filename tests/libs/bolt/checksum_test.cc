@@ -6,6 +6,8 @@
 #include "truss/bolt/builder.h"
 #include "truss/bolt/image_verifier.h"
 #include "truss/bolt/immutable_lookup.h"
+#include "truss/bolt/meta.h"
+#include "truss/bolt/page.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/crc32c.h"
@@ -56,7 +58,7 @@ struct ChecksummedFile {
     db = open_db(disk, "/db", {.page_checksums = true});
     must(db->rewrite_meta_pages());
     Tx tx = must(db->begin_read());
-    REQUIRE(tx.meta().root_checksum);
+    REQUIRE(meta_of(tx).root_checksum);
     contents = must(contents_of(tx));
     image = must(read_file(disk, "/db")).substr(0, tx.size_bytes());
   }
@@ -76,7 +78,7 @@ struct ChecksummedFile {
     const auto listener = [&](const Corruption& found) { reported.push_back(found); };
     const auto db = open_db(disk, "/db", {.read_only = true, .on_corruption = listener});
     Tx tx = must(db->begin_read());
-    REQUIRE(tx.meta().root_checksum);
+    REQUIRE(meta_of(tx).root_checksum);
     const auto found = contents_of(tx);
     REQUIRE(found.has_value() == corrupt.empty());
     REQUIRE((found ? *found == contents : found.error().code == Code::kCorruption));
@@ -288,7 +290,7 @@ TEST_CASE("checksums: an inline bucket that is already open notices corruption")
   Tx tx = must(db->begin_read());
   const Bucket bucket = bucket_of(tx, "inline");
   const ByteView value = *must(bucket.get(key_of(1)));
-  file.flip(static_cast<std::uint64_t>(value.data() - tx.view().base));
+  file.flip(static_cast<std::uint64_t>(value.data() - view_of(tx).base));
   CHECK(bucket.get(key_of(1)).error().code == Code::kCorruption);
 }
 
@@ -301,7 +303,7 @@ TEST_CASE("checksums: adoption does not accept a page whose trailer is wrong") {
   CHECK(must(db->begin_write()).commit().error().code == Code::kCorruption);
   file.write(2 * file.kPage, file.image.substr(2 * file.kPage));
   must(must(db->begin_write()).commit());
-  CHECK(must(db->begin_read()).meta().root_checksum);
+  CHECK(meta_of(must(db->begin_read())).root_checksum);
   check_sound(*db);
 }
 
@@ -351,7 +353,7 @@ TEST_CASE("checksums: an image is verified in pieces of any size") {
 TEST_CASE("checksums: a corrupt freelist is rebuilt instead of being trusted") {
   ChecksummedFile file;
   const std::uint64_t freelist =
-      must(open_db(file.disk, "/db", {.no_freelist_sync = false})->begin_read()).meta().freelist;
+      meta_of(must(open_db(file.disk, "/db", {.no_freelist_sync = false})->begin_read())).freelist;
   std::string live_page(8, '\0');
   store_le(live_page.data(), std::uint64_t{file.image.find(key_of(70) + "vvvv") / file.kPage});
   file.write(freelist * file.kPage + kHeaderBytes, live_page);

@@ -2,6 +2,7 @@
 #include <set>
 
 #include "support.h"
+#include "truss/bolt/leaves.h"
 #include "truss/common/testing/sim_file_system.h"
 
 using namespace truss;
@@ -75,22 +76,22 @@ TEST_CASE_FIXTURE(Fixture, "bolt leaves: come in order, but for those that are k
   fill(*db, "small", 0, 2, "v");  // inline
   Tx tx = must(db->begin_read());
   Reader all, small, stopped;
-  must(bucket_of(tx, "key").read_leaves(all));
+  must(read_leaves(bucket_of(tx, "key"), all));
   REQUIRE(all.keys.size() == 3000);
   for (int i = 0; i < 3000; ++i) REQUIRE(all.keys[static_cast<std::size_t>(i)] == key_of(i));
-  must(bucket_of(tx, "small").read_leaves(small));
+  must(read_leaves(bucket_of(tx, "small"), small));
   CHECK(small.keys.size() == 2);
   stopped.most = 10;
-  CHECK(bucket_of(tx, "key").read_leaves(stopped).error().code == Code::kCanceled);
+  CHECK(read_leaves(bucket_of(tx, "key"), stopped).error().code == Code::kCanceled);
   for (std::size_t taken = 1; taken <= all.asked.size(); taken += 7) {
     Reader most;
     most.taken = taken;
-    must(bucket_of(tx, "key").read_leaves(most));
+    must(read_leaves(bucket_of(tx, "key"), most));
     CHECK(most.keys.size() < 3000);  // that page, or all below it
     CHECK(std::is_sorted(most.keys.begin(), most.keys.end()));
   }
   Tx writing = must(db->begin_write());
-  CHECK(!bucket_of(writing, "key").read_leaves(all));
+  CHECK(!read_leaves(bucket_of(writing, "key"), all));
 }
 
 TEST_CASE_FIXTURE(Fixture, "bolt leaves: several readers have parts that follow each other") {
@@ -117,7 +118,7 @@ TEST_CASE_FIXTURE(Fixture, "bolt leaves: several readers have parts that follow 
       std::vector<LeafReader*> all;
       for (Reader& reader : readers) all.push_back(&reader);
       readers.back().stop = stop;
-      const Result<> outcome = bucket_of(tx, bucket).read_leaves(all);
+      const Result<> outcome = read_leaves(bucket_of(tx, bucket), all);
       CHECK(outcome.has_value() == stop.empty());
       return readers;
     };

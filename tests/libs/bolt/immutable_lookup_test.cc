@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "support.h"
+#include "truss/bolt/page.h"
 #include "truss/common/forwarding_files.h"
 #include "truss/common/testing/sim_file_system.h"
 
@@ -46,7 +47,7 @@ TEST_CASE("an exact lookup requests its record and little else") {
         must(ImmutableLookup(bucket, ImmutableLookup::Misses::kExact).get(key_of(31)));
     REQUIRE(value);
     CHECK(value->size() == size);
-    const auto start = static_cast<std::uint64_t>(value->data() - tx.view().base);
+    const auto start = static_cast<std::uint64_t>(value->data() - view_of(tx).base);
     std::uint64_t covered = start;
     std::uint64_t total = 0;
     std::ranges::sort(files.requested);

@@ -13,10 +13,10 @@ class HalfKnown final : public KnownLeaves, public PageWalk::Observer {
  public:
   explicit HalfKnown(DB& db) {
     Tx tx = must(db.begin_read());
-    PageSet seen(tx.view().page_limit);
-    PageWalk walk(tx.view(), seen, false, true, [](const Error& error) { FAIL(error.message); });
+    PageSet seen(view_of(tx).page_limit);
+    PageWalk walk(view_of(tx), seen, false, true, [](const Error& error) { FAIL(error.message); });
     walk.observe(this);
-    walk.tree(tx.meta().root);
+    walk.tree(meta_of(tx).root);
   }
   std::uint64_t pages(std::uint64_t id) const override {
     const auto found = known.find(id);
@@ -54,7 +54,9 @@ struct Subject {
       REQUIRE(file->pwrite(std::string(count * 4096, 'x'), id * 4096));
   }
 
-  Stats stats(const Options& options) { return open_db(dir.fs, path, options)->stats(); }
+  Stats stats(const OpenHints& hints, const Options& options = {}) {
+    return must(open_with_hints(dir.fs, path, options, hints))->stats();
+  }
 
   TempDir dir;
   std::string path = dir.file("db");
@@ -73,7 +75,7 @@ TEST_CASE("bolt open: leaves that are known aren't read, and the free pages are 
   for (const unsigned threads : {1U, 2U}) {
     CAPTURE(threads);
     const Stats known =
-        subject.stats({.walk_threads = threads, .known_leaves = subject.leaves.get()});
+        subject.stats({.known_leaves = subject.leaves.get()}, {.walk_threads = threads});
     CHECK(known.free_pages == read.free_pages);
     CHECK(known.pending_pages == read.pending_pages);
     CHECK(known.in_use_bytes == read.in_use_bytes);
@@ -84,7 +86,7 @@ TEST_CASE("bolt open: a known leaf that would lie on another page is a fault") {
   Subject subject;
   for (auto& [id, count] : subject.leaves->known) count = 2;
   const auto opened =
-      DB::open(subject.dir.fs, subject.path, {.known_leaves = subject.leaves.get()});
+      open_with_hints(subject.dir.fs, subject.path, {}, {.known_leaves = subject.leaves.get()});
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error().code == Code::kCorruption);
 }

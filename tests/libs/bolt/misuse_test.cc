@@ -120,7 +120,6 @@ TEST_CASE_FIXTURE(SmallDatabase, "bolt options: each one works alone") {
                          {.no_grow_sync = true},
                          {.low_memory = true},
                          {.walk_threads = 0},
-                         {.reachable_txid = 7},
                          {.max_size_bytes = UINT64_MAX},
                          {.defragment_pages = UINT64_MAX},
                          {.defragment_free_bytes = 0},

@@ -1,6 +1,7 @@
 #include "truss/bolt/sound_root.h"
 
 #include "support.h"
+#include "truss/bolt/open_hints.h"
 #include "truss/common/testing/sim_file_system.h"
 
 using namespace truss;
@@ -96,10 +97,8 @@ TEST_CASE(
   const SoundRoot root = must(find_sound_root(fs, "/db"));
   CHECK_FALSE(root.older);
   CHECK(root.damage.empty());
-  Options options;
-  options.reachable = root.pages.get();
-  options.reachable_txid = root.meta.txid;
-  check_sound(*open_db(fs, "/db", options));
+  const OpenHints hints{.reachable = root.pages.get(), .reachable_txid = root.meta.txid};
+  check_sound(*must(open_with_hints(fs, "/db", {}, hints)));
   CHECK(value_of(fs, 500) == "changed");
 }
 

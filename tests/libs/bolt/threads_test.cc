@@ -102,7 +102,7 @@ void make_large(TempDir& dir) {
 
 std::vector<std::string> faults_of(const Tx& tx, unsigned threads) {
   std::vector<std::string> out;
-  check_state(tx.view(), tx.meta(), threads, [&](const std::string& f) { out.push_back(f); });
+  check_state(view_of(tx), meta_of(tx), threads, [&](const std::string& f) { out.push_back(f); });
   return out;
 }
 
@@ -117,11 +117,11 @@ TEST_CASE("bolt threads: several threads find the faults that one finds, in its 
     Tx tx = must(db->begin_read());
     CHECK(faults_of(tx, 1).empty());
     CHECK(faults_of(tx, 4).empty());
-    REQUIRE(tx.meta().high_water > 4096);
-    const PageSet reached = must(reachable_pages(tx.view(), tx.meta()));
-    for (std::uint64_t id = kFirstDataPage; id < tx.meta().high_water; ++id) {
+    REQUIRE(meta_of(tx).high_water > 4096);
+    const PageSet reached = must(reachable_pages(view_of(tx), meta_of(tx)));
+    for (std::uint64_t id = kFirstDataPage; id < meta_of(tx).high_water; ++id) {
       PageRef page;
-      if (reached.contains(id) && tx.view().load(id, page) && page.leaf) leaves.push_back(id);
+      if (reached.contains(id) && view_of(tx).load(id, page) && page.leaf) leaves.push_back(id);
     }
   }
   for (const std::uint64_t page : {leaves[leaves.size() / 5], leaves[leaves.size() / 2]}) {

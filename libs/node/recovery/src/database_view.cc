@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/bolt/meta.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
@@ -75,8 +76,8 @@ void DatabaseView::pin(mvcc::Backend& backend, const mvcc::Store& store, Executo
   const std::uint64_t term = backend.term();
   const auto open = [&backend, &store, term]() -> Result<std::shared_ptr<DatabaseView>> {
     TRUSS_ASSIGN(auto pinned, backend.committed());
-    auto view =
-        std::make_shared<DatabaseView>(pinned.readers().cached, backend.path(), pinned.tx().meta());
+    auto view = std::make_shared<DatabaseView>(pinned.readers().cached, backend.path(),
+                                               bolt::meta_of(pinned.tx()));
     view->pinned_.emplace(std::move(pinned));
     view->store_ = &store;
     if (term == backend.term()) view->state_.term = term;  // level 3.4 does not store the term

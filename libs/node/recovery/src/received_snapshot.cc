@@ -46,7 +46,7 @@ Result<> verify_received(FileSystem& files, const std::string& path) {
   if (!corrupt.empty()) return fail(Code::kCorruption, corrupt.front().message);
   TRUSS_ASSIGN(const auto db, bolt::DB::open(files, path, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  if (tx.meta().root_checksum) return {};
+  if (bolt::meta_of(tx).root_checksum) return {};
   TRUSS_TRY(schema::read_leases(tx));
   TRUSS_TRY(schema::read_alarms(tx));
   TRUSS_TRY(decode_bucket(tx, schema::BucketId::kAuthUsers, schema::decode_auth_user));

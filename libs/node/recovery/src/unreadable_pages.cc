@@ -69,11 +69,11 @@ Result<> vacate_pages(FileSystem& files, Process& process, const std::string& pa
                bolt::DB::open(files, path, options,
                               [&process](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  bolt::PageSet seen(tx.view().page_limit);
+  bolt::PageSet seen(bolt::view_of(tx).page_limit);
   PageOccupants occupants(pages);
-  bolt::PageWalk walk(tx.view(), seen, false, true, [](const Error&) {});
+  bolt::PageWalk walk(bolt::view_of(tx), seen, false, true, [](const Error&) {});
   walk.observe(&occupants);
-  walk.tree(tx.meta());
+  walk.tree(bolt::meta_of(tx));
   for (const auto& [bucket, key] : occupants.found) TRUSS_TRY(rewrite_pair(tx, bucket, key));
   return tx.commit();
 }

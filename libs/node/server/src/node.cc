@@ -296,8 +296,8 @@ Result<> Node::open_store(const Opened& opened) {
   Clock& clock = member_->clock();
   mvcc::BackendOptions options = backend_options(*member_);
   if (opened.db_root) {
-    options.bolt.reachable = opened.db_root->pages.get();
-    options.bolt.reachable_txid = opened.db_root->meta.txid;
+    options.hints.reachable = opened.db_root->pages.get();
+    options.hints.reachable_txid = opened.db_root->meta.txid;
   }
   mvcc::StoreOptions store = store_options(config(), level());
   store.loaded_index = loaded_index(opened).get();

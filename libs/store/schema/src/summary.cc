@@ -10,7 +10,7 @@ Result<Summary> read_summary(bolt::Tx& tx) {
   Summary summary;
   TRUSS_ASSIGN(summary.meta, read_meta(tx));
   TRUSS_ASSIGN(summary.membership, read_membership(tx));
-  summary.foreign = !tx.meta().root_checksum && summary.meta.consistent_index > 0;
+  summary.foreign = !bolt::meta_of(tx).root_checksum && summary.meta.consistent_index > 0;
   if (term_may_be_outdated(summary.meta.term, summary.meta.consistent_index,
                            summary.membership.members.size(), summary.membership.cluster_version))
     summary.meta.term = 0;

@@ -103,8 +103,8 @@ struct Stretch {
 class ContentWalk {
  public:
   ContentWalk(const bolt::Tx& tx, unsigned threads, std::optional<LiveTally> live)
-      : tx_(tx), seen_(tx.view().page_limit), threads_(std::max(1U, threads)), live_(live) {
-    stretches_.push_back({PageWalk::whole(tx.meta()), false, {}});
+      : tx_(tx), seen_(bolt::view_of(tx).page_limit), threads_(std::max(1U, threads)), live_(live) {
+    stretches_.push_back({PageWalk::whole(bolt::meta_of(tx)), false, {}});
   }
 
   Result<Content> run() {
@@ -131,7 +131,8 @@ class ContentWalk {
   /// Walks a stretch to its end, or only its first page if `below` wants what lies under it.
   Result<> walk(const Stretch& stretch, Reader& reader, std::vector<PageWalk::Part>* below) {
     std::optional<Error> fault;
-    PageWalk walk(tx_.view(), seen_, true, true, [&](Error error) { fault = std::move(error); });
+    PageWalk walk(bolt::view_of(tx_), seen_, true, true,
+                  [&](Error error) { fault = std::move(error); });
     walk.observe(&reader);
     if (below == nullptr) {
       walk.part(*stretch.part);

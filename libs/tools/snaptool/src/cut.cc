@@ -1,6 +1,7 @@
 #include "truss/snaptool/cut.h"
 
 #include "truss/bolt/live_check.h"
+#include "truss/bolt/meta.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/own_files.h"
 #include "truss/schema/meta.h"
@@ -94,7 +95,7 @@ Result<Cut> cut_with_replay(FileSystem& fs, DbFile& source, const CutOptions& op
     TRUSS_ASSIGN(Cut out, position_of(replayed));
     out.image_bytes = replayed.file_bytes();
     // With the meta pages of a snapshot, the file equals what a stream would have received.
-    TRUSS_ASSIGN(const std::string head, replayed.tx().image_head());
+    TRUSS_ASSIGN(const std::string head, bolt::image_head(replayed.tx()));
     TRUSS_TRY(copy->file().pwrite(head, 0));
     TRUSS_ASSIGN(out.hash, snap::write_image_hash(copy->file(), out.image_bytes));
     TRUSS_TRY(commit_file(fs, copy->file(), part, options.path));

@@ -40,7 +40,7 @@ class FileKeys final : public KeySource {
     TRUSS_ASSIGN(const Revisions revisions, read_revisions(tx));
     LookupCheck lookups(keys_);
     // Page checksums already verify the branch pages.
-    const bool look_up = fields_ == Fields::kAll && !tx.view().checksums;
+    const bool look_up = fields_ == Fields::kAll && !bolt::view_of(tx).checksums;
     TRUSS_TRY(for_each_record(tx, {}, [&](const Record& record) -> Result<bool> {
       if (record.revision.main > revision_) return false;
       if (record.value.empty()) return true;

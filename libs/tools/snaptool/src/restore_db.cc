@@ -4,6 +4,9 @@
 #include <optional>
 
 #include "image_sink.h"
+#include "truss/bolt/meta.h"
+#include "truss/bolt/open_hints.h"
+#include "truss/bolt/page.h"
 #include "truss/bolt/unused_space.h"
 #include "truss/cluster/member_json.h"
 #include "truss/recovery/database_end.h"
@@ -51,18 +54,19 @@ Result<> compare_trailer(File& source, std::uint64_t image, const snap::ImageHas
 /// Walks the pages of the snapshot. Nobody writes to it meanwhile, and where it has a SHA-256 the
 /// copy was compared with that: the copy's pages are the same.
 Result<> walk_pages(DbFile& file, bolt::PageSet& reached) {
-  const bolt::Meta& meta = file.tx().meta();
-  const bool whole = file.tx().view().page_limit == meta.high_water;
+  const bolt::Meta& meta = bolt::meta_of(file.tx());
+  const bool whole = bolt::view_of(file.tx()).page_limit == meta.high_water;
   if (!whole || meta.freelist != bolt::kNoFreelist) return check_pages(file);
-  if (bolt::walk_tree(file.tx().view(), meta, true, 1, reached).empty()) return {};
+  if (bolt::walk_tree(bolt::view_of(file.tx()), meta, true, 1, reached).empty()) return {};
   return check_pages(file);  // names the first fault, and how many there are
 }
 
 /// A snapshot from etcd or from an earlier release has deleted data in its free pages.
 Result<> erase_unused(const bolt::Tx& tx, const bolt::PageSet& reached, File& source, File& copy) {
-  const bool walked = tx.meta().freelist == bolt::kNoFreelist;
-  TRUSS_ASSIGN(const auto unused, walked ? bolt::UnusedPages(reached, tx.view().page_size)
-                                         : bolt::UnusedPages::of_tree(tx.view(), tx.meta()));
+  const bool walked = bolt::meta_of(tx).freelist == bolt::kNoFreelist;
+  TRUSS_ASSIGN(const auto unused,
+               walked ? bolt::UnusedPages(reached, bolt::view_of(tx).page_size)
+                      : bolt::UnusedPages::of_tree(bolt::view_of(tx), bolt::meta_of(tx)));
   return unused.erase(source, copy).transform([](bool) {});
 }
 
@@ -138,7 +142,7 @@ Result<snap::ImageHash> check_image(FileSystem& fs, const RestoreOptions& option
     TRUSS_ASSIGN(const auto source, fs.open(file.path(), {}));
     TRUSS_TRY(compare_trailer(*source, bytes_before_trailer(file), hash, file.path()));
   }
-  bolt::PageSet reached(file.tx().view().page_limit);
+  bolt::PageSet reached(bolt::view_of(file.tx()).page_limit);
   TRUSS_TRY(file.if_unchanged(walk_pages(file, reached)));
   return hash;
 }
@@ -154,7 +158,7 @@ Result<SourceImage> copy_image(FileSystem& fs, const RestoreOptions& options,
                ImageSink::create(fs, target,
                                  {.exclusive = true, .hash = hashes, .threads = options.threads}));
   const std::uint64_t image = bytes_before_trailer(locked);
-  bolt::PageSet reached(locked.tx().view().page_limit);
+  bolt::PageSet reached(bolt::view_of(locked.tx()).page_limit);
   Result<> pages;
   const auto walk = [&] { pages = walk_pages(locked, reached); };
   Thread walker;
@@ -191,12 +195,11 @@ Result<EditedDb> restored_revisions(bolt::Tx& tx, const RestoreOptions& options)
 Result<EditedDb> edit_db(FileSystem& fs, Process& process, const RestoreOptions& options,
                          const RestorePlan& plan, const std::string& path,
                          const bolt::PageSet& reached) {
-  TRUSS_ASSIGN(auto db, bolt::DB::open(fs, path,
-                                       {.low_memory = true,
-                                        .walk_threads = options.threads,
-                                        .reachable = &reached,
-                                        .page_checksums = true},
-                                       [&](std::string_view why) { process.fatal(why); }));
+  TRUSS_ASSIGN(
+      auto db,
+      bolt::open_with_hints(
+          fs, path, {.low_memory = true, .walk_threads = options.threads, .page_checksums = true},
+          {.reachable = &reached}, [&](std::string_view why) { process.fatal(why); }));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_ASSIGN(const EditedDb out, restored_revisions(tx, options));
   TRUSS_TRY(write_membership(tx, plan));

@@ -69,11 +69,11 @@ Result<std::uint64_t> count_one_by_one(bolt::Tx& tx, const std::optional<LiveTal
 
 Result<Status> walk_file(DbFile& file, unsigned threads) {
   Status out;
-  const bolt::Meta& state = file.tx().meta();
+  const bolt::Meta& state = bolt::meta_of(file.tx());
   if (state.freelist != bolt::kNoFreelist) TRUSS_TRY(check_pages(file));
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(file.tx()));
   auto content = walk_content(file.tx(), threads, LiveTally::of(meta));
-  if (!content || file.tx().view().page_limit < state.high_water) {
+  if (!content || bolt::view_of(file.tx()).page_limit < state.high_water) {
     TRUSS_TRY(check_pages(file));  // names the first fault, and how many there are
   }
   if (!content) return Unexpected(std::move(content).error());

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/bolt/live_check.h"
+#include "truss/bolt/meta.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/recovery/database_end.h"
@@ -29,7 +30,7 @@ class Verifier {
     }
     out_.page_bytes = file->db().page_size();
     out_.image_bytes = file->tx().size_bytes();
-    out_.page_checksums = file->tx().meta().root_checksum.has_value();
+    out_.page_checksums = bolt::meta_of(file->tx()).root_checksum.has_value();
     if (file->file_bytes() < out_.image_bytes) return count_remains(*file);
     TRUSS_TRY(trailer(db));
     check_image_size(*file);

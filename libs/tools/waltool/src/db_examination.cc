@@ -26,11 +26,12 @@ namespace {
 constexpr int kExaminations = 2;
 
 Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
-  bolt::PageSet reached(tx.view().page_limit);
-  auto faults = bolt::walk_tree(tx.view(), tx.meta(), true, 1, reached, nullptr, progress);
+  bolt::PageSet reached(bolt::view_of(tx).page_limit);
+  auto faults =
+      bolt::walk_tree(bolt::view_of(tx), bolt::meta_of(tx), true, 1, reached, nullptr, progress);
   if (!faults.empty()) return Unexpected(std::move(faults.front()));
-  if (tx.meta().freelist == bolt::kNoFreelist) return {};
-  TRUSS_ASSIGN(const auto list, bolt::read_freelist(tx.view(), tx.meta()));
+  if (bolt::meta_of(tx).freelist == bolt::kNoFreelist) return {};
+  TRUSS_ASSIGN(const auto list, bolt::read_freelist(bolt::view_of(tx), bolt::meta_of(tx)));
   for (const std::uint64_t id : list.ids)
     if (reached.contains(id))
       return fail(Code::kCorruption,
@@ -54,12 +55,14 @@ struct ToleratedFaults {
 /// database is the copy of a snapshot.
 Result<> check_around_tree(FileSystem& fs, const std::string& path, bolt::Tx& tx,
                            ToleratedFaults& tolerated) {
-  const bolt::Meta& meta = tx.meta();
+  const bolt::Meta& meta = bolt::meta_of(tx);
   for (const bolt::MetaFault& fault : bolt::check_meta_pages(
-           ByteView(tx.view().base, tx.view().page_limit * meta.page_size), meta.page_size))
+           ByteView(bolt::view_of(tx).base, bolt::view_of(tx).page_limit * meta.page_size),
+           meta.page_size))
     tolerated.add(fault.message(path, meta.page_size));
-  if (meta.freelist != bolt::kNoFreelist || tx.view().page_limit < meta.high_water)
-    bolt::check_state(tx.view(), meta, 1, [&](const std::string& what) { tolerated.add(what); });
+  if (meta.freelist != bolt::kNoFreelist || bolt::view_of(tx).page_limit < meta.high_water)
+    bolt::check_state(bolt::view_of(tx), meta, 1,
+                      [&](const std::string& what) { tolerated.add(what); });
   const Result<bool> hashed = recovery::verify_end(fs, path);
   if (hashed) return {};
   if (hashed.error().code != Code::kCorruption) return Unexpected(hashed.error());
@@ -84,7 +87,7 @@ Result<std::string> check_records(bolt::Tx& tx, ToleratedFaults& tolerated) {
       if (gap.empty()) gap = fault.what;
     } else {
       // Page checksums prove that a record is what its writer stored.
-      tolerated.add(what, fault.kind == kInvalid && !tx.meta().root_checksum);
+      tolerated.add(what, fault.kind == kInvalid && !bolt::meta_of(tx).root_checksum);
     }
   }));
   if (!unreadable.empty()) return fail(Code::kCorruption, unreadable);

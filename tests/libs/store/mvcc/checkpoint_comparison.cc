@@ -5,6 +5,8 @@
 #include <sstream>
 
 #include "checkpoint/loaded_index.h"
+#include "truss/bolt/meta.h"
+#include "truss/bolt/page.h"
 #include "truss/mvcc/checkpoint.h"
 
 namespace truss::mvcc {
@@ -64,7 +66,8 @@ Result<IndexLines> rebuilt_lines(bolt::Tx& tx) {
   }
   IndexLines lines;
   for (const auto& [key, found] : entries) lines.push_back(entry_line(*found.first, found.second));
-  TRUSS_ASSIGN(const bolt::PageSet used, bolt::reachable_pages(tx.view(), tx.meta()));
+  TRUSS_ASSIGN(const bolt::PageSet used,
+               bolt::reachable_pages(bolt::view_of(tx), bolt::meta_of(tx)));
   add_summary_lines(newest, used, lines);
   return lines;
 }

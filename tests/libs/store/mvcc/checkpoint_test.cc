@@ -67,10 +67,10 @@ struct CheckpointedStore : Fixture {
     kill_writer();
     shut();
     const LoadedCheckpoint loaded = load_checkpoint(disk, kCheckpointDir, kCheckpointedDb).value();
-    backend_options.bolt.reachable = loaded.root.pages.get();
+    backend_options.hints.reachable = loaded.root.pages.get();
     options.loaded_index = loaded.index.get();
     open();
-    backend_options.bolt.reachable = nullptr;
+    backend_options.hints.reachable = nullptr;
     options.loaded_index = nullptr;
     start_writer(loaded.index.get());
   }

@@ -117,7 +117,7 @@ TEST_CASE("adding checksums to a received database does not confuse the index of
   install(member, noted);
   const RangeRequest all{.key = kAll, .range_end = kAll};
   CHECK(member.pairs(all) == leader.pairs(all));
-  CHECK(member.backend->committed()->tx().meta().root_checksum);
+  CHECK(bolt::meta_of(member.backend->committed()->tx()).root_checksum);
 }
 
 TEST_CASE("an index begun while the database came in is that of the whole database") {
@@ -215,10 +215,11 @@ TEST_CASE(
     REQUIRE(tx);
     // Known leaves are not read again, so only the structure can be compared, not the checksums.
     constexpr auto kStructure = bolt::Verify::kNothing;
-    const auto read = bolt::reachable_pages(tx->view(), tx->meta(), 1, nullptr, kStructure);
+    const auto read =
+        bolt::reachable_pages(bolt::view_of(*tx), bolt::meta_of(*tx), 1, nullptr, kStructure);
     for (const unsigned threads : {1U, 3U}) {
-      const auto told =
-          bolt::reachable_pages(tx->view(), tx->meta(), threads, &noted.impl(), kStructure);
+      const auto told = bolt::reachable_pages(bolt::view_of(*tx), bolt::meta_of(*tx), threads,
+                                              &noted.impl(), kStructure);
       REQUIRE(told.has_value() == read.has_value());
       if (read) CHECK(pages_of(*told) == pages_of(*read));
     }

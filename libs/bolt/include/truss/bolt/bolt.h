@@ -31,18 +31,6 @@ struct CommitTimes {
   DurationCounts write;      ///< pages, meta page and their syncs
 };
 
-class PageSet;
-
-/// What somebody saw of a file's pages, on their way to the disk for example, so that opening
-/// needn't read them again. Thread: any number at once.
-class KnownLeaves {
- public:
-  virtual ~KnownLeaves() = default;
-  /// Pages that the page `id` takes, its overflow pages included, if it is a sound leaf page
-  /// without buckets in it; 0 if that isn't known.
-  virtual std::uint64_t pages(std::uint64_t id) const = 0;
-};
-
 struct Options {
   bool read_only = false;
   bool no_freelist_sync = true;  ///< don't write the list of free pages; rebuild it when opening
@@ -56,10 +44,6 @@ struct Options {
   /// some tens of MB of the mapping resident. For tools; it costs a little time.
   bool low_memory = false;
   unsigned walk_threads = 1;  ///< for walks over the whole file, if it is large (see low_memory)
-  /// Pages of the tree, if somebody has just walked this file, or one of the same bytes: spares the
-  /// search for free pages. Caution: a page that is missing in it is overwritten. Only for open().
-  const PageSet* reachable = nullptr;
-  std::uint64_t reachable_txid = 0;  ///< the state that `reachable` is of; 0: any
   std::uint64_t max_size_bytes = 0;  ///< refuse commits that would grow the file past it; 0 = none
   /// Which files get page checksums, which every read then verifies. By default, a file that open()
   /// creates gets them. With false, it does not. With true, an existing file also gets them in the
@@ -80,8 +64,6 @@ struct Options {
   /// Timeout waits for ever then).
   Duration lock_timeout{};
   std::function<void(Duration)> sleep{};  ///< how it waits; empty: the thread sleeps
-  /// Used until open() returns: the search for free pages doesn't read those pages.
-  const KnownLeaves* known_leaves = nullptr;
   /// With a clock, a large commit passes its pages to the device in steps, so that a WAL on the
   /// same device does not wait for all of them. The clock and `times` must outlive the DB.
   Clock* clock = nullptr;
@@ -124,9 +106,6 @@ struct KeyValue {
 
 class Tx;
 class Bucket;
-class Skimmer;
-struct View;
-struct Meta;
 
 /// Walks one bucket in key order. A fresh cursor is before the first pair; next() past the last
 /// pair leaves it after all, from where prev() gives the last one. It survives any change of its
@@ -156,18 +135,6 @@ class Cursor {
   std::unique_ptr<Impl> impl_;
 };
 
-/// Sees the leaves of a bucket in key order, and may know some of them already.
-class LeafReader {
- public:
-  virtual ~LeafReader() = default;
-  /// True if it knows what the leaf page `id` holds and has taken it: the page isn't looked at.
-  [[nodiscard]] virtual Result<bool> known(std::uint64_t id) = 0;
-  /// A pair of a leaf that isn't known. Views live as long as the transaction.
-  [[nodiscard]] virtual Result<> pair(const KeyValue& pair) = 0;
-  /// After the last pair of a part, on the same thread.
-  virtual void finish() {}
-};
-
 /// A collection of pairs and nested buckets (64 deep at most). It is a light handle. After its
 /// transaction has ended, its methods and cursors fail with kFailedPrecondition. A bucket that was
 /// removed reads as empty and refuses changes. Views it gives live until the transaction ends.
@@ -187,16 +154,7 @@ class Bucket {
   /// Removes `keys`, which must exist and ascend. The large values of a leaf that loses all its
   /// records are not read. Errors: those of remove().
   [[nodiscard]] Result<> remove_all(std::span<const ByteView> keys);
-  /// Shows the records from `from` on to `skimmer` without reading large values; see skim.h.
-  /// Errors: kCorruption; kFailedPrecondition in a write transaction; those of the skimmer.
-  [[nodiscard]] Result<> skim(ByteView from, Skimmer& skimmer) const;
   Cursor cursor() const;
-  /// Shows all of it to `reader`, with no look at the pages that are known to that. Errors:
-  /// kCorruption; kFailedPrecondition in a write transaction; those of the reader.
-  [[nodiscard]] Result<> read_leaves(LeafReader& reader) const;
-  /// The same, each reader with a part of its own and on a thread of its own: the first has the
-  /// first keys, and so on. A small bucket goes to the first alone. Asks nobody what is known.
-  [[nodiscard]] Result<> read_leaves(std::span<LeafReader* const> readers) const;
 
   [[nodiscard]] Result<std::optional<Bucket>> bucket(ByteView name) const;
   /// Errors: kAlreadyExists; kInvalidArgument for a bad name, one that holds a value, or too deep.
@@ -219,11 +177,10 @@ class Bucket {
   /// leaves. Removing a record then rewrites no such value. It costs half a page for each value.
   void isolate_large_values();
 
-  struct Impl;
+  struct Impl;  ///< internal, like the constructor
   explicit Bucket(Impl* impl);
 
  private:
-  friend class ImmutableLookup;
   std::shared_ptr<Impl> impl_;  // shares the memory of the transaction, but does not keep it open
 };
 
@@ -268,20 +225,14 @@ class Tx {
   /// at this view (txid and txid-1, no freelist), then pages [2, high-water mark) in pieces of at
   /// most 64 KiB. Errors: kCorruption, before the last byte of a corrupt page; those of `sink`.
   [[nodiscard]] Result<> write_to(const std::function<Result<>(ByteView piece)>& sink);
-  /// The first piece of that image. Errors: kCorruption if the file is truncated.
-  [[nodiscard]] Result<std::string> image_head() const;
   /// Gives the pages read so far back to the kernel (see Mapping::drop_resident): for long walks in
   /// little memory. All views stay valid.
   void drop_resident() const;
-  /// The committed state this transaction began with, for walks over its pages (walk.h).
-  const View& view() const;
-  const Meta& meta() const;
 
-  struct Impl;
+  struct Impl;  ///< internal, like the constructor
   explicit Tx(std::shared_ptr<Impl> impl);
 
  private:
-  friend class ImageVerifier;
   Impl& impl() const;
   mutable std::shared_ptr<Impl> impl_;
 };

@@ -14,7 +14,7 @@ namespace truss::bolt {
 /// Thread: one at a time, while the read transaction is open.
 class ImageVerifier {
  public:
-  explicit ImageVerifier(const Tx& tx) : tx_(tx.impl()) {}
+  explicit ImageVerifier(const Tx& tx);
 
   /// Checks the `bytes` at `offset`. If they do not continue the previous call, checking resumes
   /// with the next page that starts in them. Errors: kCorruption if they complete a corrupt page.

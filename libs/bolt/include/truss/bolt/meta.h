@@ -46,4 +46,13 @@ Result<MetaChoice> choose_meta(ByteView head, const std::string& path);
 /// the one that holds the current state, so a torn write never costs both.
 std::uint64_t next_txid(std::uint64_t txid, int slot);
 
+class Tx;
+
+/// Returns the committed state that `tx` began with. A write transaction has its own `txid`.
+const Meta& meta_of(const Tx& tx);
+
+/// Returns both meta pages of the image of `tx`, which are the first piece of Tx::write_to().
+/// Errors: kCorruption if the file is truncated.
+[[nodiscard]] Result<std::string> image_head(const Tx& tx);
+
 }  // namespace truss::bolt

@@ -230,4 +230,7 @@ struct View {
   std::string where(const char* at) const;
 };
 
+/// Returns the committed pages that `tx` began with, for walks over them (walk.h).
+const View& view_of(const Tx& tx);
+
 }  // namespace truss::bolt

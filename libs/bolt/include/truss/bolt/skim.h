@@ -10,7 +10,7 @@
 /// of its records' checksums, which stand in for those values when the leaf is verified.
 namespace truss::bolt {
 
-/// Records below this size are always read and verified by Bucket::skim() and Bucket::remove_all().
+/// Records below this size are always read and verified by skim() and Bucket::remove_all().
 inline constexpr std::uint64_t kSkimmedRecordBytes = 8 << 10;
 
 struct SkimmedRecord {
@@ -22,7 +22,7 @@ struct SkimmedRecord {
   std::uint32_t crc(std::uint32_t seed) const;
 };
 
-/// Receives the leaves of Bucket::skim().
+/// Receives the leaves of skim().
 class Skimmer {
  public:
   virtual ~Skimmer() = default;
@@ -32,5 +32,9 @@ class Skimmer {
   /// Takes the records of one leaf in key order. Returns false to stop.
   virtual Result<bool> leaf(std::span<const SkimmedRecord> records) = 0;
 };
+
+/// Shows the records from `from` on to `skimmer` without reading large values.
+/// Errors: kCorruption; kFailedPrecondition in a write transaction; those of the skimmer.
+[[nodiscard]] Result<> skim(const Bucket& bucket, ByteView from, Skimmer& skimmer);
 
 }  // namespace truss::bolt

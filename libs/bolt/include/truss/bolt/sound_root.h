@@ -18,7 +18,7 @@ struct SoundRoot {
   int slot = 0;                          ///< the meta page (0 or 1) that holds this root
   bool older = false;                    ///< this is the older root; the newest is corrupt
   std::string damage;                    ///< what is wrong with the newest root, or empty
-  std::shared_ptr<const PageSet> pages;  ///< all pages of the tree, for Options::reachable
+  std::shared_ptr<const PageSet> pages;  ///< all pages of the tree, for OpenHints::reachable
 };
 
 /// Returns the newest usable root of the file at `path`. Walks the whole tree of the newest root.

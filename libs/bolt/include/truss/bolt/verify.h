@@ -5,6 +5,8 @@
 
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/corruption.h"
+#include "truss/bolt/meta.h"
+#include "truss/bolt/page.h"
 
 /// Finds the corrupt key ranges of a bolt file. In a file without checksums (see
 /// Meta::root_checksum), only structural faults and wrong page trailers can be found.

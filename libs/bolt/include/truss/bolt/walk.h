@@ -7,6 +7,7 @@
 
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/meta.h"
+#include "truss/bolt/open_hints.h"
 #include "truss/bolt/page.h"
 
 namespace truss::bolt {

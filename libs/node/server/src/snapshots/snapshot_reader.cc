@@ -6,6 +6,7 @@
 #include <string>
 
 #include "truss/bolt/image_verifier.h"
+#include "truss/bolt/meta.h"
 #include "truss/bolt/unused_space.h"
 #include "truss/mvcc/snapshot_transfers.h"
 #include "truss/schema/meta.h"
@@ -73,7 +74,7 @@ struct FileSnapshotReader::Transfer final : mvcc::SnapshotTransfer {
 
 Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(mvcc::Backend& backend) {
   TRUSS_ASSIGN(auto view, backend.snapshot());
-  TRUSS_ASSIGN(std::string head, view.tx().image_head());
+  TRUSS_ASSIGN(std::string head, bolt::image_head(view.tx()));
   TRUSS_ASSIGN(auto unused, bolt::UnusedPages::of_newest(view.db()));
   const std::uint64_t size = view.size_bytes();
   auto transfer = std::make_shared<Transfer>();

@@ -33,7 +33,7 @@ Result<std::unique_ptr<Backend>> Backend::open(FileSystem& fs, Executor& executo
   auto impl = std::make_shared<Impl>(fs, executor, clock, process, logger, std::move(options));
   TRUSS_TRY(impl->remove_leftovers());
   TRUSS_TRY(create_database_if_absent(fs, impl->options));
-  TRUSS_ASSIGN(impl->db, impl->open_db(impl->options.bolt));
+  TRUSS_ASSIGN(impl->db, impl->open_db(impl->options.bolt, impl->options.hints));
   TRUSS_TRY(impl->load());
   return std::unique_ptr<Backend>(new Backend(std::move(impl)));
 }
@@ -65,7 +65,8 @@ Result<DatabaseReaders> DatabaseReaders::open(FileSystem& fs, const bolt::DB& db
   return readers;
 }
 
-Result<std::shared_ptr<bolt::DB>> Backend::Impl::open_db(bolt::Options bolt_options) {
+Result<std::shared_ptr<bolt::DB>> Backend::Impl::open_db(bolt::Options bolt_options,
+                                                         const bolt::OpenHints& hints) {
   bolt_options.clock = &clock;
   bolt_options.times = &metrics.commit_phases;
   bolt_options.page_checksums = true;
@@ -73,8 +74,9 @@ Result<std::shared_ptr<bolt::DB>> Backend::Impl::open_db(bolt::Options bolt_opti
   bolt_options.on_corruption = [weak = std::weak_ptr(scrubber)](const bolt::Corruption& found) {
     if (const auto reporter = weak.lock()) reporter->report(found);
   };
-  TRUSS_ASSIGN(auto opened, bolt::DB::open(fs, options.path, bolt_options,
-                                           [this](std::string_view why) { process.fatal(why); }));
+  TRUSS_ASSIGN(auto opened,
+               bolt::open_with_hints(fs, options.path, bolt_options, hints,
+                                     [this](std::string_view why) { process.fatal(why); }));
   return std::shared_ptr<bolt::DB>(std::move(opened));
 }
 

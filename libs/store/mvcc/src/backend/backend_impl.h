@@ -64,7 +64,8 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
         logger(logger_),
         options(std::move(options_)) {}
 
-  Result<std::shared_ptr<bolt::DB>> open_db(bolt::Options bolt_options);
+  Result<std::shared_ptr<bolt::DB>> open_db(bolt::Options bolt_options,
+                                            const bolt::OpenHints& hints);
   /// Makes absent buckets and checksums; what bucket `meta` says.
   static Result<schema::Meta> make_complete(bolt::DB& db);
   Result<> load();

@@ -24,10 +24,8 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
     TRUSS_TRY(rename_over(fs, received, options.path));
     TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
     bolt::Options bolt_options = options.bolt;
-    bolt_options.reachable = nullptr;  // of the database that was there at the start
-    bolt_options.known_leaves = leaves;
     if (leaves != nullptr) bolt_options.map_populate = false;  // else all of it is read at once
-    TRUSS_ASSIGN(auto fresh, open_db(bolt_options));
+    TRUSS_ASSIGN(auto fresh, open_db(bolt_options, {.known_leaves = leaves}));
     // `leaves` describes the file as it was received, but a commit may reuse its free pages.
     const auto as_received = FileView::open(fresh);
     TRUSS_ASSIGN(const schema::Meta meta, make_complete(*fresh));

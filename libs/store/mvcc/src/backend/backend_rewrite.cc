@@ -69,14 +69,12 @@ Result<> Backend::Impl::switch_to_copy() {
   // The copy has no free pages, so opening it need not walk the tree.
   bolt::PageSet used(meta.high_water);
   (void)used.insert({bolt::kFirstDataPage, meta.high_water - bolt::kFirstDataPage});
-  bolt::Options bolt_options = options.bolt;
-  bolt_options.reachable = &used;
-  bolt_options.reachable_txid = meta.txid;
+  const bolt::OpenHints hints{.reachable = &used, .reachable_txid = meta.txid};
   Result<> renamed = rename_over(fs, copy_path(options), options.path);
   if (!renamed && renamed.error().code != Code::kAborted) return renamed;
   auto opened =
       renamed.and_then([&] { return fs.sync_dir(parent_path(options.path)); }).and_then([&] {
-        return open_db(bolt_options);
+        return open_db(options.bolt, hints);
       });
   if (!opened)
     process.fatal("failed to switch to the defragmented database: " + opened.error().message);

@@ -148,12 +148,12 @@ Result<bool> ReadView::Impl::scan_memory(Revision& next, Revision last, const Vi
 
 Result<> ReadView::read_leaves(bolt::LeafReader& reader) {
   TRUSS_CHECK(impl_->file != nullptr);
-  return impl_->file->keys.read_leaves(reader);
+  return bolt::read_leaves(impl_->file->keys, reader);
 }
 
 Result<> ReadView::read_leaves(std::span<bolt::LeafReader* const> readers) {
   TRUSS_CHECK(impl_->file != nullptr);
-  return impl_->file->keys.read_leaves(readers);
+  return bolt::read_leaves(impl_->file->keys, readers);
 }
 
 Result<> ReadView::scan(Revision first, Revision last, const Visitor& visit) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/bolt/meta.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/common/check.h"
 #include "truss/schema/readable.h"
@@ -140,7 +141,8 @@ MonoTime Scrubber::finish_pass(bolt::DB& db, bool warmed) {
 void Scrubber::check_meta_pages(bolt::DB& db) {
   const auto first = read_meta_page(*readers_.direct, 0);
   const auto second = read_meta_page(*readers_.direct, db.page_size());
-  const auto txid = db.begin_read().transform([](const bolt::Tx& tx) { return tx.meta().txid; });
+  const auto txid =
+      db.begin_read().transform([](const bolt::Tx& tx) { return bolt::meta_of(tx).txid; });
   if (first && second && txid == std::max(first->txid, second->txid)) return;
   ++metrics_.corrupt_pages;
   const Result<> rewritten = db.rewrite_meta_pages();

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "checkpoint/loaded_index.h"
+#include "truss/bolt/meta.h"
 #include "truss/common/own_files.h"
 #include "truss/mvcc/checkpoint.h"
 
@@ -175,7 +176,7 @@ class CheckpointWriter::Impl {
       unfinished_ = true;
     }
     const std::uint64_t pages = p_.backend.stats().pages_written;
-    page_size_ = pinned->tx().meta().page_size;
+    page_size_ = bolt::meta_of(pinned->tx()).page_size;
     const std::uint64_t written = (pages - std::min(pages, pages_written_)) * page_size_;
     const std::uint64_t put_bytes = p_.store.counters().put_bytes;
     lag_bytes_ += written;
@@ -232,7 +233,7 @@ class CheckpointWriter::Impl {
     const Result<> walked = bolt::survey_bucket(
         pinned.tx(), *pinned.readers().cached, schema::bucket_name(schema::BucketId::kKey), leaves);
     if (!walked && walked.error().code != Code::kCanceled) return Unexpected(walked.error());
-    const std::uint64_t txid = pinned.tx().meta().txid;
+    const std::uint64_t txid = bolt::meta_of(pinned.tx()).txid;
     pinned.tx().rollback();
     step_cost_ = {.leaf_bytes = leaves.bytes(),
                   .uncached_bytes = leaves.uncached_bytes(),

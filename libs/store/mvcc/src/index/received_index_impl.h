@@ -6,6 +6,7 @@
 
 #include "index/key_index.h"
 #include "truss/bolt/bolt.h"
+#include "truss/bolt/open_hints.h"
 #include "truss/mvcc/received_index.h"
 
 namespace truss::mvcc {

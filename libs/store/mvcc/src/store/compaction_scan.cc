@@ -106,7 +106,7 @@ Result<> Store::Impl::find_doomed(std::int64_t at) {
   if (!keys) return fail(Code::kCorruption, backend->path() + ": the bucket \"key\" is missing");
   compaction_slice.finished = true;  // take() clears this if the slice fills up first.
   CompactionScan scan(*this, at);
-  return keys->skim(RevisionKey(compaction_slice.next).view(), scan);
+  return bolt::skim(*keys, RevisionKey(compaction_slice.next).view(), scan);
 }
 
 }  // namespace truss::mvcc

@@ -8,6 +8,7 @@
 #include "index/index_builder.h"
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
+#include "truss/bolt/meta.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/revision.h"
 
@@ -161,7 +162,7 @@ Result<> Store::Impl::restore() {
   TRUSS_ASSIGN(const auto meta, schema::read_meta(state.tx()));
   TRUSS_ASSIGN(ReadView records, backend->view());
   LoadedIndex* const loaded = options.loaded_index;
-  TRUSS_ASSIGN(Restored restored, loaded != nullptr && loaded->belongs_to(state.tx().meta())
+  TRUSS_ASSIGN(Restored restored, loaded != nullptr && loaded->belongs_to(bolt::meta_of(state.tx()))
                                       ? take_loaded(*loaded, meta)
                                       : read_index(std::move(records), meta, nullptr));
   std::unique_lock lock(mutex);

@@ -66,7 +66,7 @@ TEST_CASE("database repair: no records stay at the place of an unreadable page")
   const auto in_use = [&](std::uint64_t page) {
     const auto db = bolt::DB::open(lab.disk("a"), kDb, {.read_only = true}).value();
     const bolt::Tx tx = db->begin_read().value();
-    return bolt::reachable_pages(tx.view(), tx.meta()).value().contains(page);
+    return bolt::reachable_pages(bolt::view_of(tx), bolt::meta_of(tx)).value().contains(page);
   };
   const std::string bytes = read_file(lab.disk("a"), kDb).value();
   std::size_t at = bytes.find(marker_of(40));

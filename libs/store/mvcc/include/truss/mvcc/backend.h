@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "truss/bolt/bolt.h"
+#include "truss/bolt/leaves.h"
+#include "truss/bolt/open_hints.h"
 #include "truss/cluster/release.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
@@ -30,6 +32,7 @@ struct BackendOptions {
   std::uint64_t batch_limit = 10'000;  ///< operations of one batch
   /// Its `on_corruption` also hears what the scrub finds, on the thread that finds it.
   bolt::Options bolt{};
+  bolt::OpenHints hints{};  ///< describes the file that Backend::open() finds
   bool write_term = false;  ///< keep `term` in bucket meta (levels 3.5 and later)
   /// The maximum rate at which the file is verified in the background. 0 disables that.
   std::uint64_t scrub_bytes_per_second = 0;
