@@ -170,6 +170,10 @@ bool may_lack(const ReadResult& log, const SyncRecord& record) {
   const auto tail = parse_segment_name(path.substr(path.rfind('/') + 1));
   const Position end{tail ? tail->sequence : 0, log.report.tail_offset};
   if (end != record.end) return end < record.end;
+  // Raft writes no entry of term 0, so a scan would call such an intact log corrupt.
+  const bool ignores_terms = record.identity.node_id == raft::kNoNode && !log.entries.empty() &&
+                             log.entries.front().term == raft::Term(0);
+  if (ignores_terms) return false;
   // The CRC does not cover the type of a record, so the last one can be read as something else.
   return log.hard_state.term != record.state.term || log.hard_state.vote != record.state.vote ||
          (!log.entries.empty() && mark_of(log.entries.back()) != record.log.last());

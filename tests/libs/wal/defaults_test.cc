@@ -93,6 +93,15 @@ TEST_CASE_FIXTURE(TestLog, "defaults: the sync record of a WAL with other metada
   CHECK(reopen().entries.empty());
 }
 
+TEST_CASE_FIXTURE(TestLog, "defaults: the sync record does not reject an intact log of term 0") {
+  options.sync_record = true;
+  create();
+  save({entry(0, 1), entry(0, 2), entry(0, 3)}, {});
+  wal->save_snapshot(mark(10, 0), nullptr);
+  wal.reset();
+  CHECK(reopen().entries.size() == 3);
+}
+
 TEST_CASE_FIXTURE(TestLog, "defaults: a writer can postpone the sync record") {
   create();
   save({entry(1, 1)}, hard_state(1, 1, 0));
