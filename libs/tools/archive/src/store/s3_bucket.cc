@@ -88,7 +88,7 @@ S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool&
   Error failure = error->to_error();
   if (error->may_mean_absent() && call.is_absent && call.is_absent()) {
     failure.code = Code::kNotFound;
-    return std::unexpected(S3Failure(std::move(failure), error->status));
+    return S3Result(std::unexpect, std::move(failure), error->status);
   }
   const Result<bool> correction = correct(*error, signing, credentials);
   corrected = correction.value_or(false);
@@ -98,7 +98,7 @@ S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool&
   // The agent that renews the credentials may only be late.
   if (error->code == "ExpiredToken" && credentials_.renewable())
     failure.code = Code::kDeadlineExceeded;
-  return std::unexpected(S3Failure(std::move(failure), error->status));
+  return S3Result(std::unexpect, std::move(failure), error->status);
 }
 
 /// Adopts the region or time in an error, or renews the credentials. Returns whether any changed.
