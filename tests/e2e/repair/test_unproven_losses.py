@@ -141,16 +141,18 @@ def test_a_corrupt_last_entry_is_given_up_only_on_request(lab, killed):
         assert copy.verdict() == "CLEAN" and snapctl("status", copy.path, "-o", "json").json["liveKeys"] == 3
 
 
-def test_a_missing_end_is_given_up_only_on_request(lab):
-    member = lab.member(TRUSS)
+@pytest.mark.parametrize("kind", [ETCD, TRUSS], ids=["etcd", "truss"])
+def test_a_missing_end_is_given_up_only_on_request(lab, kind):
+    member = lab.member(kind, *QUICK)
     member.put("kept")
     member.stop()
     data = DataDir(member.data)
     end = data.used_bytes()
     member.start().put("applied")
     member.stop()
-    (member.data / "member/wal/last-sync").unlink()
+    (member.data / "member/wal/last-sync").unlink(missing_ok=True)
     os.truncate(data.wal, end)
+    assert not walctl("fsck", data.path, code=None).out.startswith("Run the repair")
     for command in ["repair"], ["reset-members", NEW_CLUSTER]:
         assert "--discard-lost" in walctl(*command, data.path, code=5).output
         copy = data.copy(lab.unique_path("copy"))
@@ -205,6 +207,21 @@ def test_a_loss_that_a_repair_cannot_record_needs_the_flag(lab, kind):
         assert fsck.out.startswith("Start the member") and cluster[0].start().get("key") is not None
     else:
         assert fsck.out.startswith("Replace this member") and "added to cluster" in type_in(lab, next_command(fsck)).out
+
+
+def test_a_corrupt_database_does_not_hide_a_corrupt_end(lab):
+    member = lab.cluster(ETCD, ETCD, ETCD, flags=QUICK)[0]
+    member.put("key")
+    member.stop()
+    data = DataDir(member.data)
+    os.truncate(data.wal, 1 << 18)
+    end = data.used_bytes()
+    overwrite(data.db, 0, bytes(2 * PAGE))
+    overwrite(data.wal, end, TORN_RECORD)
+    walctl("repair", data.copy(lab.dir / "torn").path)
+    overwrite(data.wal, end, TORN_RECORD + b"\xff" * 1024)
+    assert "--discard-lost" in walctl("repair", data.path, code=5).err
+    assert "may have been acknowledged" in walctl("repair", "--discard-lost", data.path).err and data.verdict() == "CLEAN"
 
 
 @pytest.mark.parametrize("damage", ["truncated", "corrupt"])

@@ -198,6 +198,11 @@ class Adviser {
       return s_.unpack;
     }
     offer_backup_repair();
+    if (s_.repair_hides_loss && s_.members.is_single_member()) {
+      first("Give up the end of the WAL with the repair below, or restore a newer backup");
+      note("the end of the WAL may have held acknowledged writes, and no other member has them");
+      return walctl({"repair", "--discard-lost"});
+    }
     if (s_.repair_hides_loss) {
       note("the end of the WAL may have held acknowledged writes. As a last resort, `" +
            walctl({"repair", "--discard-lost"}) + "` gives them up");

@@ -7,6 +7,7 @@
 #include "ledger.h"
 #include "truss/common/check.h"
 #include "truss/recovery/wal_repair.h"
+#include "truss/waltool/known_members.h"
 
 // The member's recovery table has decided what a Truss member does, and `Evidence::member` holds
 // that decision. The rows in this file turn it into a verdict. They add what only a stopped
@@ -258,13 +259,19 @@ std::optional<Judgement> judge_rollback(const Evidence& e, const Judgement& newe
   return out;
 }
 
-EndLoss end_loss_of(const Evidence& e, RepairKind kind) {
+EndLoss end_loss_of(const Evidence& e, const Judgement& judgement) {
+  const RepairKind kind = judgement.repair.kind;
   // The other kinds keep the signs of the loss, or run the member's code, which records it.
   const bool hides = kind == RepairKind::kTrim || kind == RepairKind::kRebuild ||
                      kind == RepairKind::kGoBack || kind == RepairKind::kAdopt;
-  if (!hides || !e.member_passes(Case::kLostEntries) || e.lost_data) return EndLoss::kNone;
+  if (!hides || !e.member || e.lost_data) return EndLoss::kNone;
+  // A member that stops at another fault, such as a corrupt database, makes no decision on the end.
+  const bool fetches = e.member_passes(Case::kLostEntries);
+  if (!fetches && !e.ends_before_database() && !has_corrupt_end(e, judgement.repair.last))
+    return EndLoss::kNone;
+  const bool has_peers = fetches || known_members(e, judgement.former_members).other_voters() > 0;
   const bool truss_wrote_last = e.db ? !e.db->foreign : e.synced.has_value();
-  return truss_wrote_last ? EndLoss::kRecorded : EndLoss::kUnrecorded;
+  return truss_wrote_last && has_peers ? EndLoss::kRecorded : EndLoss::kUnrecorded;
 }
 
 }  // namespace
@@ -283,7 +290,7 @@ Judgement judge(const Evidence& evidence) {
   if (evidence.replica) return judge_replica(ledger);
   const Judgement newest = judge_member(ledger);
   Judgement out = judge_rollback(evidence, newest).value_or(newest);
-  out.repair.end_loss = end_loss_of(evidence, out.repair.kind);
+  out.repair.end_loss = end_loss_of(evidence, out);
   return out;
 }
 

@@ -11,6 +11,7 @@
 #include "truss/snap/snap_file.h"
 #include "truss/tool/unfinished.h"
 #include "truss/wal/salvage.h"
+#include "truss/waltool/known_members.h"
 #include "truss/waltool/member_start.h"
 
 namespace truss::waltool {
@@ -219,11 +220,14 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
 
 Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgement& judgement) {
   if (judgement.repair.end_loss == EndLoss::kUnrecorded) {
-    return fail(
-        Code::kFailedPrecondition,
-        dir.wal + ": the repair would give up any entries after " + number(judgement.repair.last) +
-            ", which may have been acknowledged; replace the member, start a Truss member "
-            "on it to recover them from its peers, or accept that loss with --discard-lost");
+    const bool alone = known_members(evidence, judgement.former_members).is_single_member();
+    const char* other_ways =
+        alone ? "restore a newer backup"
+              : "replace the member, start a Truss member on it to recover them from its peers";
+    return fail(Code::kFailedPrecondition,
+                dir.wal + ": the repair would give up any entries after " +
+                    number(judgement.repair.last) + ", which may have been acknowledged; " +
+                    other_ways + ", or accept that loss with --discard-lost");
   }
   if (judgement.repair.kind != RepairKind::kRebuild || !judgement.repair.new_snapshot ||
       !apply::stored_membership(evidence.db.value_or(schema::Summary())).members.empty())

@@ -39,7 +39,7 @@ enum class RepairKind : std::uint8_t {
 enum class EndLoss : std::uint8_t {
   kNone,        ///< there are none, a file already records their loss, or the operator accepts it
   kRecorded,    ///< it writes `member/lost-data`, as the member's own repair would
-  kUnrecorded,  ///< etcd may use the directory and would never remove that file, so it refuses
+  kUnrecorded,  ///< etcd or a sole voter would never remove that file, so it refuses
 };
 struct RepairPlan {
   RepairKind kind = RepairKind::kNone;
