@@ -41,6 +41,7 @@ truss_library(mvcc
     src/store/response_reads.cc
     src/watch/watch_group.cc
     src/watch/watch_catch_up.cc
+    src/watch/event_selection.cc
     src/checkpoint/catalog.cc
     src/checkpoint/checkpoint_load.cc
     src/checkpoint/checkpoint_writer.cc

@@ -7,7 +7,7 @@ import pytest
 from e2e.security.async_grpc import WIDE_WINDOW, CallFailed
 from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import PUT, RANGE, WATCH
-from e2e.security.memory_clients import COMPACT, DELETE, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions
+from e2e.security.memory_clients import COMPACT, DELETE, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions, watch
 from e2e.security.protobuf import number, part
 from harness import TRUSS
 from harness.faults import FaultyDisk
@@ -316,6 +316,23 @@ def test_a_huge_deletion_passes_slow_replays(lab):
         await fill_with_replays(clients)
         await clients.expect(watcher, [revision(await clients.admin.call(DELETE, prefix(b"index")))])
     Clients(limited_member(lab, LIMIT_MIB)).run(scenario)  # The limit does not cover the records of a deletion.
+
+
+@within_the_limit
+async def test_overlapping_watches_share_a_deletion_and_stay_in_order(clients):
+    await clients.fill(b"data", 7_000, 1)
+    stream = await clients.begin_watch(part(1, b"done"), rate=SLOW)
+    await stream.send(*(watch(part(1, b"data/%06d" % index) + part(2, b"data0")) for index in range(100)))
+    for _ in range(100):
+        await stream.next()
+    deleted = revision(await clients.admin.call(DELETE, prefix(b"data")))
+    done = await write(clients, b"done", 0)
+    await clients.admin.call(COMPACT, number(1, done))
+    clients.hurry()
+    for index in range(100):
+        response = await stream.next()
+        assert (revision(response), len(response[11])) == (deleted, 7_000 - index)
+    assert revisions(await stream.next()) == [done]
 
 
 @pytest.mark.long

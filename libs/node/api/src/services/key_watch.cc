@@ -22,8 +22,9 @@ std::shared_ptr<KeyWatch> KeyWatch::start(const Context& context, const mvcc::Wa
 void KeyWatch::drain() {
   const auto self = shared_from_this();  // the callback may release the last owner
   while (on_response_ && (!has_capacity_ || has_capacity_())) {
-    const auto response = queue_->take();
+    auto response = queue_->take();
     if (!response) return;
+    mvcc::apply_selection(*response);
     if (response->created && !response->canceled) continue;
     const OnResponse tell = on_response_;  // copied because stop() clears it
     tell(*response);

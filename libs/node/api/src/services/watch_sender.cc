@@ -94,14 +94,15 @@ Result<bool> WatchSender::send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchSt
   }
 }
 
-/// Adds the previous values to the current response, and splits off what is too much for it.
-/// Returns false if that must wait for memory.
+/// Selects the events of the current response, adds their previous values, and splits off what is
+/// too much for it. Returns false if that must wait for memory.
 Result<bool> WatchSender::prepare(mvcc::WatchStream& watches) {
   if (is_prepared_) return true;
   const net::MemoryAccount& account = *context_.memory;
-  // A stream that must wait discards the previous values, and reads them again afterwards.
+  // A stream that must wait discards the selected events and the previous values until afterwards.
   std::optional<mvcc::WatchResponse> unfilled;
-  if (account.is_short() && lacks_previous_values(*sending_)) unfilled = sending_;
+  if (account.is_short() && (sending_->selection != nullptr || lacks_previous_values(*sending_)))
+    unfilled = sending_;
   if (unfilled && memory_.is_waiting()) return false;
   std::size_t max_bytes = from_gateway_ ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes;
   if (account.allowance() < mvcc::WatchQueue::kRoom) max_bytes = account.allowance();

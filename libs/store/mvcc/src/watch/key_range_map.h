@@ -39,6 +39,18 @@ class KeyRangeMap {
     match(root_.get(), key, visit);
   }
 
+  /// Whether any entry contains `key`. This is logarithmic, however many entries do.
+  bool contains(ByteView key) const {
+    for (const Node* node = root_.get(); node != nullptr;) {
+      if (key >= node->key && is_before(key, node->end)) return true;
+      // If a range on the left ends after the key but does not contain it, it starts after the key,
+      // and so do all ranges on the right.
+      const bool is_left = node->left != nullptr && is_before(key, node->left->greatest_end);
+      node = (is_left ? node->left : node->right).get();
+    }
+    return singles_.find(key) != singles_.end();
+  }
+
  private:
   using Range = std::pair<ByteView, ByteView>;
   struct Node;

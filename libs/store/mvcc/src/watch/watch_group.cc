@@ -39,10 +39,19 @@ void WatchGroups::prune(std::size_t limit) {
     emptied_.pop_front();
     // The group may have been refilled, or listed twice and already removed from the index.
     if (!group->coalesced_watches.empty() || !std::exchange(group->is_indexed, false)) continue;
-    Variants& variants = index_.at(group->filter.key, group->filter.end);
-    variants.erase(std::find(variants.begin(), variants.end(), group));
-    if (variants.empty()) index_.erase(group->filter.key, group->filter.end);
+    hide(group);
   }
+}
+
+void WatchGroups::hide(const std::shared_ptr<WatchGroup>& group) {
+  Variants& variants = index_.at(group->filter.key, group->filter.end);
+  variants.erase(std::find(variants.begin(), variants.end(), group));
+  if (variants.empty()) index_.erase(group->filter.key, group->filter.end);
+}
+
+void WatchGroups::show(std::shared_ptr<WatchGroup> group) {
+  Variants& variants = index_.at(group->filter.key, group->filter.end);
+  variants.push_back(std::move(group));
 }
 
 }  // namespace truss::mvcc

@@ -34,6 +34,9 @@ class WatchGroups {
   void remove(CoalescedWatch& coalesced);
   /// Removes up to `limit` groups that have become empty.
   void prune(std::size_t limit);
+  /// Hides a group from match(). show() must follow before any other change of the groups.
+  void hide(const std::shared_ptr<WatchGroup>& group);
+  void show(std::shared_ptr<WatchGroup> group);
   bool needs_pruning() const { return !emptied_.empty(); }
   bool empty() const { return index_.empty(); }
 

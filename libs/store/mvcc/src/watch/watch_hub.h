@@ -125,22 +125,33 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   WatchStreamState* pop_stream(std::deque<std::uint64_t>& ids);
 
   // watch_publish.cc. These functions require the lock.
+  /// The groups that overlap too much to get their own copies of the last gathered revision.
+  struct Overlap {
+    std::vector<std::shared_ptr<WatchGroup>> groups;  ///< hidden in `live_`
+    KeyRangeMap<bool> ranges;                         ///< of `groups`
+    std::vector<std::uint32_t> gathered;  ///< like WatchGroup::gathered, but unordered and repeated
+    bool wants_previous = false;
+  };
   struct Gathered {
     std::vector<Event> events;
     std::vector<std::shared_ptr<WatchGroup>> groups;  ///< the groups that match any of the events
     std::size_t matches = 0;  ///< the number of matches of a group and an event
     std::size_t bytes = 0;
+    std::unique_ptr<Overlap> overlap;  ///< usually null
   };
   void gather(const Change& change, std::int64_t revision, bool may_read);
-  void leave_to_replay(const Event& event);
+  void add_to_overlap(const Event& event);
   /// Offers the gathered events to their groups. It must be called before a coalesced watch becomes
   /// live or receives a response with the current revision.
   void offer_gathered();
   struct Delivery {
     CoalescedWatch* coalesced;
     SizedEvents events;
+    std::shared_ptr<const EventSelection> selection;
   };
-  void list_deliveries(WatchGroup& group, const SizedEvents& events);
+  void list_overlap(const std::vector<Event>& all, Overlap& overlap);
+  void list_deliveries(WatchGroup& group, const SizedEvents& events,
+                       const std::shared_ptr<const EventSelection>& selection = nullptr);
   void offer_to_stream(std::span<const Delivery> deliveries);
 
   // watch_catch_up.cc. These functions require the lock, except for run_slice() and

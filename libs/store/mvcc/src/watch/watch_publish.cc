@@ -3,12 +3,17 @@
 
 #include "truss/common/check.h"
 #include "truss/common/debug_check.h"
+#include "watch/event_selection.h"
 #include "watch/watch_hub.h"
 
 /// Delivers writes to the live watchers. gather() builds each event once, including its previous
 /// value, and notes which groups want it. offer_gathered() then gives each group its events. While
 /// `gathering_` is set, that step is delayed, so the events of entries that are applied together
 /// reach a stream's queue as one batch, and its client in one write.
+///
+/// Neither the writer's time nor the memory may grow with the product of a revision's events and
+/// the ranges that overlap on them. Such groups are therefore not matched one by one. They
+/// all get one list of events, and each gets a selection that its streams apply when they send it.
 namespace truss::mvcc {
 namespace {
 
@@ -18,20 +23,21 @@ constexpr std::size_t kMaxGatheredBytes = 128 << 10;
 /// writers, so once a revision's events exceed this size, the remaining values are read when the
 /// response is sent.
 constexpr std::size_t kMaxReadBytes = 4 << 20;
-/// Gathered events are also sent once groups have matched them this often. A single revision that
-/// exceeds kMaxMatches, such as a large deletion under many overlapping ranges, is left to replays.
+/// Gathered events are also sent once groups have matched them this often. In a single revision
+/// that exceeds kMaxMatches, such as a large deletion, overlapping groups share their events.
 constexpr std::size_t kMaxGatheredMatches = 16 << 10;
 constexpr std::size_t kMaxMatches = 64 << 10;
 /// An event that so few groups want is always gathered, because that costs about as much as its
 /// write.
 constexpr std::size_t kFewGroups = 8;
 
-SizedEvents select_events(const std::vector<Event>& all, const WatchGroup& group) {
+SizedEvents copy_events(const std::vector<Event>& all, std::span<const std::uint32_t> indexes,
+                        bool prev_kv) {
   std::vector<Event> events;
-  events.reserve(group.gathered.size());
-  for (const std::uint32_t index : group.gathered) {
+  events.reserve(indexes.size());
+  for (const std::uint32_t index : indexes) {
     const Event& event = all[index];
-    events.push_back({event.type, event.kv, group.filter.prev_kv ? event.prev_kv : std::nullopt});
+    events.push_back({event.type, event.kv, prev_kv ? event.prev_kv : std::nullopt});
   }
   return SizedEvents(std::move(events));
 }
@@ -76,7 +82,13 @@ void WatchHub::gather(const Change& change, std::int64_t revision, bool may_read
     with_previous = with_previous || group->filter.prev_kv;
     ++matches;
   });
-  if (matches == 0) return;
+  if (Overlap* overlap = gathered_.overlap.get();
+      overlap != nullptr && overlap->ranges.contains(event->kv->key)) {
+    overlap->gathered.push_back(static_cast<std::uint32_t>(gathered_.events.size()));
+    with_previous = with_previous || overlap->wants_previous;
+  } else if (matches == 0) {
+    return;
+  }
   if (with_previous && may_read && change.previous) {
     // A value written in the same revision is not a previous value. Only a nested transaction can
     // cause this case.
@@ -86,20 +98,27 @@ void WatchHub::gather(const Change& change, std::int64_t revision, bool may_read
   gathered_.events.push_back(*std::move(event));
   gathered_.matches += matches;
   if (gathered_.matches > kMaxMatches && matches > kFewGroups)
-    leave_to_replay(gathered_.events.back());
+    add_to_overlap(gathered_.events.back());
 }
 
-/// The groups that want `event` get none of the gathered events, and catch up from history instead.
-void WatchHub::leave_to_replay(const Event& event) {
+/// Moves the groups whose ranges want `event` to the overlap, for all events of its revision.
+void WatchHub::add_to_overlap(const Event& event) {
+  if (gathered_.overlap == nullptr) gathered_.overlap = std::make_unique<Overlap>();
+  Overlap& overlap = *gathered_.overlap;
+  const std::size_t known = overlap.groups.size();
   live_.match(event, [&](const std::shared_ptr<WatchGroup>& group) {
-    const std::int64_t first = gathered_.events[group->gathered.front()].kv->mod_revision;
-    while (!group->coalesced_watches.empty()) {
-      CoalescedWatch& coalesced = *group->coalesced_watches.back();
-      coalesced.next_revision = std::max(coalesced.next_revision, first);
-      fall_behind(coalesced, event.kv->mod_revision);
-    }
+    if (!group->filter.end.empty()) overlap.groups.push_back(group);
   });
-  live_.prune(SIZE_MAX);  // The revision's other events would visit each empty group.
+  for (const auto& group : std::span(overlap.groups).subspan(known)) {
+    live_.hide(group);
+    overlap.ranges.at(group->filter.key, group->filter.end) = true;
+    overlap.wants_previous = overlap.wants_previous || group->filter.prev_kv;
+    for (auto& own = group->gathered;
+         !own.empty() && gathered_.events[own.back()].kv->mod_revision == event.kv->mod_revision;
+         own.pop_back()) {
+      overlap.gathered.push_back(own.back());
+    }
+  }
 }
 
 void WatchHub::offer_gathered() {
@@ -111,14 +130,15 @@ void WatchHub::offer_gathered() {
   SizedEvents events;
   const WatchGroup* listed = nullptr;
   for (const auto& group : all.groups) {
-    if (group->coalesced_watches.empty()) continue;
+    if (group->coalesced_watches.empty() || group->gathered.empty()) continue;
     if (listed == nullptr || listed->filter.prev_kv != group->filter.prev_kv ||
         listed->gathered != group->gathered) {
       listed = group.get();
-      events = select_events(all.events, *group);
+      events = copy_events(all.events, group->gathered, group->filter.prev_kv);
     }
     list_deliveries(*group, events);
   }
+  if (all.overlap != nullptr) list_overlap(all.events, *all.overlap);
   // A stream gets all its events in one step, so that it can send them in revision order.
   const auto stream_of = [](const Delivery& delivery) { return delivery.coalesced->stream.id; };
   if (!std::ranges::is_sorted(deliveries_, {}, stream_of))
@@ -134,19 +154,40 @@ void WatchHub::offer_gathered() {
   if (live_.needs_pruning()) schedule_cleanup();
 }
 
-void WatchHub::list_deliveries(WatchGroup& group, const SizedEvents& events) {
+/// The deliveries that share a list are consecutive, so that a queue counts the list once.
+void WatchHub::list_overlap(const std::vector<Event>& all, Overlap& overlap) {
+  std::vector<std::uint32_t>& indexes = overlap.gathered;
+  std::ranges::sort(indexes);
+  indexes.erase(std::ranges::unique(indexes).begin(), indexes.end());
+  std::ranges::sort(overlap.groups, {}, &WatchGroup::serial);
+  for (const bool prev_kv : {false, true}) {
+    const auto is_wanted = [&](const auto& group) { return group->filter.prev_kv == prev_kv; };
+    if (std::ranges::none_of(overlap.groups, is_wanted)) continue;
+    const SizedEvents events = copy_events(all, indexes, prev_kv);
+    const EventSelector selector(events.list);
+    for (const auto& group : overlap.groups) {
+      if (is_wanted(group)) list_deliveries(*group, events, selector.select(group->filter));
+    }
+  }
+  for (const auto& group : overlap.groups) live_.show(group);
+}
+
+void WatchHub::list_deliveries(WatchGroup& group, const SizedEvents& events,
+                               const std::shared_ptr<const EventSelection>& selection) {
   const std::int64_t revision = events.list.back().kv->mod_revision;
   for (CoalescedWatch* coalesced : group.coalesced_watches) {
     // Skip closed streams, and watches that start at a later revision.
     if (coalesced->stream.queue == nullptr || coalesced->next_revision > revision) continue;
     const bool starts_later = coalesced->next_revision > events.list.front().kv->mod_revision;
-    deliveries_.push_back(
-        {coalesced, starts_later ? events_from(events, coalesced->next_revision) : events});
+    deliveries_.push_back({coalesced,
+                           starts_later ? events_from(events, coalesced->next_revision) : events,
+                           selection});
   }
 }
 
 /// If the events do not fit into the queue, their coalesced watches get them from history.
 void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
+  std::size_t offered = 0;
   for (const Delivery& delivery : deliveries) {
     const EventList& events = delivery.events.list;
     TRUSS_DCHECK(delivery.coalesced->state == WatchState::kLive,
@@ -157,14 +198,15 @@ void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
         responses_.emplace_back(delivery.coalesced->response(events.back().kv->mod_revision));
     response.events = events;
     response.event_bytes = delivery.events.bytes;
+    response.selection = delivery.selection;
+    offered += count_events(response) * delivery.coalesced->size();
   }
   const bool is_queued = deliveries.front().coalesced->stream.queue->offer_live(responses_);
-  for (std::size_t i = 0; i < deliveries.size(); ++i) {
+  if (is_queued) events_total_ += offered;
+  for (std::size_t i = 0; i < deliveries.size() && !is_queued; ++i) {
     CoalescedWatch& coalesced = *deliveries[i].coalesced;
-    if (is_queued) {
-      events_total_ += deliveries[i].events.list.size() * coalesced.size();
-      continue;
-    }
+    // A watch of the overlap may have had another delivery, with earlier revisions.
+    if (coalesced.state != WatchState::kLive) continue;
     coalesced.next_revision = responses_[i].events.front().kv->mod_revision;
     fall_behind(coalesced, source_->current_revision());
   }

@@ -3,6 +3,7 @@
 
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
+#include "watch/event_selection.h"
 
 /// The queue of one watch stream accepts responses in three ways:
 /// 1. offer() takes a response without events, or a replayed one that may_replay() has allowed.
@@ -25,6 +26,15 @@ std::int64_t first_revision(const WatchResponse& response) {
 
 bool has_one_revision(const WatchResponse& response) {
   return first_revision(response) == response.events.back().kv->mod_revision;
+}
+
+/// Returns the bytes of events that the first response adds to a queue. A list from which
+/// consecutive responses select counts for the last of them, which keeps it in memory the longest.
+std::size_t added_bytes(std::span<const WatchResponse> responses) {
+  const WatchResponse& first = responses.front();
+  const bool is_kept = first.selection != nullptr && responses.size() > 1 &&
+                       responses[1].events.begin() == first.events.begin();
+  return is_kept ? 0 : first.event_bytes;
 }
 
 /// Removes the first of several revisions from `response`, and returns it.
@@ -64,7 +74,7 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
   std::unique_lock lock(mutex_);
   if (!forced && is_full()) return false;
   const bool was_empty = queue_.empty() && merging_.empty();
-  push(response, source);
+  push(response, source, bytes);
   queue_.back().ends_batch = source != Source::kForced;
   if (source != Source::kForced) ++batches_;
   lock.unlock();
@@ -80,7 +90,7 @@ bool WatchQueue::offer_live(std::span<WatchResponse> responses) {
   const std::size_t queued = bytes_of(Source::kLive);
   std::span<const WatchResponse> excess = responses;
   for (std::size_t live = queued; !excess.empty(); excess = excess.subspan(1)) {
-    live += sizeof(Entry) + excess.front().event_bytes;
+    live += sizeof(Entry) + added_bytes(excess);
     if (live > room) break;
   }
   if (!excess.empty() && (bursts_ == nullptr || !hold_burst(excess))) {
@@ -92,7 +102,8 @@ bool WatchQueue::offer_live(std::span<WatchResponse> responses) {
   std::size_t output = 0;
   for (std::size_t i = 0; i < responses.size(); ++i) {
     output += responses[i].event_bytes * (1 + responses[i].others.size());
-    push(responses[i], i + excess.size() < responses.size() ? Source::kLive : Source::kBurst);
+    push(responses[i], i + excess.size() < responses.size() ? Source::kLive : Source::kBurst,
+         added_bytes(responses.subspan(i)));
   }
   queue_.back().ends_batch = true;
   ++batches_;
@@ -105,9 +116,9 @@ bool WatchQueue::offer_live(std::span<WatchResponse> responses) {
 bool WatchQueue::hold_burst(std::span<const WatchResponse> responses) {
   std::size_t own = bytes_of(Source::kBurst);
   for (std::size_t i = 0; i < responses.size(); ++i) {
-    const std::size_t bytes = responses[i].event_bytes;
+    const std::size_t bytes = added_bytes(responses.subspan(i));
     if ((own > 0 && own + bytes > bursts_->stream_share()) ||
-        !bursts_->hold(responses[i].events.begin(), bytes)) {
+        !bursts_->hold(responses[i].events.begin(), responses[i].event_bytes)) {
       for (const WatchResponse& held : responses.first(i)) bursts_->release(held.events.begin());
       return false;
     }
@@ -116,11 +127,11 @@ bool WatchQueue::hold_burst(std::span<const WatchResponse> responses) {
   return true;
 }
 
-void WatchQueue::push(WatchResponse& response, Source source) {
-  const std::size_t bytes = sizeof(Entry) + response.event_bytes;
+void WatchQueue::push(WatchResponse& response, Source source, std::size_t bytes) {
+  bytes += sizeof(Entry);
   const void* const events = response.events.begin();
   bytes_of(source) += bytes;
-  events_ += response.events.size() * (1 + response.others.size());
+  events_ += count_events(response) * (1 + response.others.size());
   queue_.push_back({std::exchange(response, {}), events, bytes, next_order_++, source});
 }
 
@@ -159,7 +170,7 @@ std::optional<WatchResponse> WatchQueue::take(const Predicate& caller_splits) {
   const std::lock_guard lock(mutex_);
   if (merging_.empty() && queue_.empty()) return std::nullopt;
   WatchResponse out = merging_.empty() ? take_from_queue(caller_splits) : take_next_revision();
-  events_ -= out.events.size() * (1 + out.others.size());
+  events_ -= count_events(out) * (1 + out.others.size());
   return out;
 }
 

@@ -67,6 +67,7 @@ std::size_t WatchStream::memory_bytes_of(const WatchRequest& request) {
 /// tail.
 Result<std::optional<WatchResponse>> WatchStream::fill_and_split(WatchResponse& response,
                                                                  std::size_t max_bytes) {
+  apply_selection(response);
   const bool fills = response.prev_kv && std::ranges::any_of(response.events, lacks_previous);
   if (!fills && response.event_bytes <= max_bytes) return std::nullopt;
   std::vector<Event> events = response.events.copy();

@@ -20,6 +20,7 @@ namespace truss::mvcc {
 class BurstBudget;
 class Store;
 class WatchHub;
+struct EventSelection;
 
 /// A watch to create. Views live until create() returns.
 struct WatchRequest {
@@ -84,12 +85,19 @@ struct WatchResponse {
   bool corrupt = false;  ///< the watch was canceled because this member could not read its history
   EventList events;      ///< by (main, sub); a main revision is never split
   std::size_t event_bytes = 0;  ///< the total Event::size_bytes()
-  bool is_replayed = false;     ///< the events were read from history
+  /// If it is set, `events` is one revision that many overlapping watches share, and only the
+  /// selected events may be sent. See apply_selection().
+  std::shared_ptr<const EventSelection> selection;
+  bool is_replayed = false;  ///< the events were read from history
 
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
   bool progress_notify = false;  ///< of the watcher
 };
+
+/// Reduces the response's events to its selection, if it has one. This may copy the events, so call
+/// it only when the response can be sent. WatchStream::fill_and_split() calls it.
+void apply_selection(WatchResponse& response);
 
 /// Lets the sender of a stream decide when its watches may read history. The hub calls these
 /// functions under its lock, so they must not block.
@@ -160,7 +168,7 @@ class WatchQueue {
 
   /// Returns the oldest response, or nullopt if there is none. A live response has one revision,
   /// and live responses come in the order of their revisions. What several watches get alike comes
-  /// once, with `others`.
+  /// once, with `others`. The response may have a `selection`, which the caller must apply.
   ///
   /// If a live batch is one response with several revisions, `caller_splits` is asked under the
   /// queue's lock. If it returns true, the caller gets that whole response.
@@ -188,7 +196,7 @@ class WatchQueue {
   bool is_full() const;
   std::size_t replay_room() const;
   bool hold_burst(std::span<const WatchResponse> responses);
-  void push(WatchResponse& response, Source source);
+  void push(WatchResponse& response, Source source, std::size_t bytes);
   void release(const Entry& entry);
   WatchResponse take_from_queue(const Predicate& caller_splits);
   WatchResponse take_next_revision();
@@ -238,9 +246,10 @@ class WatchStream {
   /// Sends an empty response for that watch if it is synced (the periodic progress_notify).
   /// Returns whether it was sent.
   bool request_progress(std::int64_t watch_id);
-  /// Prepares `response` for sending. It keeps as many whole revisions as fit in `max_bytes` with
-  /// the previous values that its watch asked for, and at least one. Returns the other revisions,
-  /// if any, which must be sent next. It reads bolt, and omits previous values that are compacted.
+  /// Prepares `response` for sending. It applies the selection, and keeps as many whole revisions
+  /// as fit in `max_bytes` with the previous values that its watch asked for, and at least one.
+  /// Returns the other revisions, if any, which must be sent next. It reads bolt, and omits
+  /// previous values that are compacted.
   /// Errors: kCorruption.
   Result<std::optional<WatchResponse>> fill_and_split(
       WatchResponse& response, std::size_t max_bytes = WatchQueue::kMaxResponseBytes);
