@@ -76,7 +76,7 @@ Result<Options> build(Settings& s) {
   set_access(s, out);
   set_api(s, out);
   TRUSS_TRY(set_log(s, out));
-  set_process(s, out);
+  TRUSS_TRY(set_process(s, out));
   TRUSS_TRY(set_rejoin(s, out));
   TRUSS_TRY(set_observation(s, out));
   out.warnings = std::move(s.warnings);

@@ -28,8 +28,9 @@ Result<> set_tls(Settings& settings, Options& out);
 /// Sets the access control options: CORS origins, allowed hosts, password hashing and tokens.
 void set_access(Settings& settings, Options& out);
 
-/// Sets the options for sockets, threads, memory, disk space and startup.
-void set_process(const Settings& settings, Options& out);
+/// Sets the options for sockets, threads, memory, disk space and startup. Errors: a
+/// `--memory-limit` that is too small for an idle member.
+Result<> set_process(const Settings& settings, Options& out);
 
 /// Reads the log level, format, outputs and rotation. Invalid values fail with etcd's messages.
 Result<LogOptions> log_options(const Settings& settings);

@@ -8,10 +8,22 @@ namespace {
 
 /// The minimum peer timeout. A healthy peer connection can be idle for longer than a lower value.
 constexpr Duration kMinPeerTimeout = std::chrono::seconds(5);
+/// An idle member with no data uses over 3 MiB. The bound is fixed, so that a configuration
+/// that has started once always starts.
+constexpr std::uint64_t kMinMemoryLimitMib = 4;
+
+Result<std::uint64_t> memory_limit(const Settings& settings) {
+  const std::uint64_t bytes = settings.number("memory-limit");
+  if (bytes == 0 || bytes >= kMinMemoryLimitMib << 20) return bytes;
+  return refused("--memory-limit is " + std::to_string(bytes) +
+                 " bytes, which is too small for an idle member; set at least " +
+                 std::to_string(kMinMemoryLimitMib) +
+                 "MiB, with a unit as in 512MiB, or 0 for no limit");
+}
 
 }  // namespace
 
-void set_process(const Settings& settings, Options& out) {
+Result<> set_process(const Settings& settings, Options& out) {
   const auto at_least = [&](std::string_view name) {
     return std::max(kMinPeerTimeout, Duration(settings.duration(name)));
   };
@@ -21,7 +33,7 @@ void set_process(const Settings& settings, Options& out) {
   out.socket_reuse_port = settings.flag("socket-reuse-port");
   out.memory_mlock = settings.flag("memory-mlock");
   out.client_threads = std::min<std::uint64_t>(settings.number("client-threads"), 64);
-  out.api.memory_limit = settings.number("memory-limit");
+  TRUSS_ASSIGN(out.api.memory_limit, memory_limit(settings));
   out.server.disk_reserve_bytes = settings.integer("disk-reserve-bytes");
   out.server.auto_disarm = settings.flag("auto-disarm");
   out.server.auto_repair = settings.flag("auto-repair");
@@ -30,6 +42,7 @@ void set_process(const Settings& settings, Options& out) {
   // A bare number means MiB. A value with a unit fails this parse, and number() returns its bytes.
   const auto megabytes = parse_go_uint(settings.text(kThreshold));
   out.bootstrap_defrag_threshold_bytes = megabytes ? *megabytes << 20 : settings.number(kThreshold);
+  return {};
 }
 
 }  // namespace truss::member

@@ -28,10 +28,25 @@ TEST_CASE("resources: the defaults follow the container") {
   CHECK(logger.contains("/sys/fs/cgroup/memory.max"));
 }
 
-TEST_CASE("resources: a tiny memory limit leaves a log for healthy followers") {
+TEST_CASE("resources: a --memory-limit that is too small for an idle member is refused") {
+  CHECK(member::refusal_of({"--memory-limit=512"}) ==
+        "member: --memory-limit is 512 bytes, which is too small for an idle member; set at least "
+        "4MiB, with a unit as in 512MiB, or 0 for no limit\n");
+  for (const std::string limit : {"1", "512KiB", "4194303"})
+    CHECK(member::refusal_of({"--memory-limit=" + limit}).contains("too small"));
+  for (const std::string limit : {"0", "4194304", "4MiB", "512MiB"})
+    CHECK(member::refusal_of({"--memory-limit=" + limit}).empty());
+}
+
+TEST_CASE("resources: a tiny limit of a cgroup is used, and leaves a log for healthy followers") {
   truss::testing::MemoryLogger logger;
-  Options options = options_of({"--memory-limit=512"});
-  fit_to_resources(small_container(), true, options, logger);
+  const auto read = [](const std::string& path) -> std::optional<std::string> {
+    if (path == "/sys/fs/cgroup/memory.max") return "2097152\n";
+    return std::nullopt;
+  };
+  Options options = options_of({});
+  fit_to_resources({.affinity_cpus = 1, .read = read}, false, options, logger);
+  CHECK(options.api.memory_limit == 2 << 20);
   CHECK(options.server.max_log_bytes == 4 << 20);
 }
 

@@ -102,3 +102,9 @@ def test_bursts_that_fit_are_served_in_any_order(lab, piece):
                 link.send(data(stream, put[at:at + piece]) + frame(DATA, END_STREAM, stream) * (at + piece >= len(put)))
         link.read_until(lambda streams=streams: link.ended.issuperset(streams))
         assert [stream for stream in streams if not link.bodies.get(stream)] == []
+
+
+def test_a_member_serves_small_requests_under_the_smallest_limit(lab):
+    member = lab.member(TRUSS, "--memory-limit=4MiB")
+    member.put("key", "value")
+    assert member.get("key") == "value"
