@@ -255,14 +255,18 @@ Result<> Member::start_server() {
   const auto is_deleted = [this](const std::string& path) {
     return deletion_check.is_deleted(path);
   };
+  const auto has_spare_memory = [this](std::uint64_t new_bytes) {
+    const api::Api* const started = started_api;
+    return options.knows_spare_memory && started != nullptr && started->has_spare_memory(new_bytes);
+  };
   const datadir::DataDir paths = options.server.dir();
   for (const std::string& dir : {paths.snap, paths.wal}) TRUSS_TRY(check_writable(dir));
-  TRUSS_ASSIGN(
-      server,
-      server::Server::start(
-          options.server, {runtime, data_files, random, logger, process, peers, queries, *tokens,
-                           &data_files, free_bytes_in, &early_peer_port, download, discard_database,
-                           identify_file, restart, &logger, has_quorum, is_deleted}));
+  TRUSS_ASSIGN(server,
+               server::Server::start(
+                   options.server,
+                   {runtime, data_files, random, logger, process, peers, queries, *tokens,
+                    &data_files, free_bytes_in, &early_peer_port, download, discard_database,
+                    identify_file, restart, &logger, has_quorum, is_deleted, has_spare_memory}));
   for (const std::string& dir : {paths.member, paths.snap, paths.wal}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
@@ -279,6 +283,7 @@ Result<> Member::start_server() {
   options.api.peer_metrics = [this] { return peers.peer_metrics(); };
   options.api.certificates = [this] { return tls.certificates(); };
   api = std::make_unique<api::Api>(*server, runtime, logger, options.api);
+  started_api = api.get();
   peers.install(*peer_listeners);
   api->guard_peer_port(*peer_listeners);
   api->install(*client_listeners);

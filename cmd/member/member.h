@@ -81,6 +81,8 @@ struct Member {
   std::unique_ptr<net::Server> metrics_listeners;
   EarlyPeerPort early_peer_port{peer_listeners, [this] { return bind_peers(); }};
   std::unique_ptr<auth::TokenProvider> tokens;  ///< of users who logged in
+  /// `api` once it exists, for the server's threads. The server stops before `api` is destroyed.
+  std::atomic<const api::Api*> started_api{nullptr};
   std::unique_ptr<server::Server> server;
   std::unique_ptr<api::Api> api;
   std::unique_ptr<ui::Ui> ui;

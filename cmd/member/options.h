@@ -37,6 +37,8 @@ struct Options {
   rejoin::Credentials rejoin_credentials;
   std::size_t client_threads = 0;        ///< 0: by the number of processors
   std::uint64_t snapshot_send_rate = 0;  ///< bytes a second to one peer; 0: no limit
+  /// Whether the member's memory limit is within its container's, so that it shows what is spare.
+  bool knows_spare_memory = false;
   Duration raft_read_timeout = std::chrono::seconds(5);   ///< longest silence of a peer
   Duration raft_write_timeout = std::chrono::seconds(5);  ///< ... while it takes nothing
   std::string peer_local_address;  ///< to call peers from; empty: the kernel chooses

@@ -71,7 +71,10 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
     memory_source = limits.memory.source;
   }
   size_buffers(options);
-  // A leader keeps at most three eighths of the hard limit as log entries for a lagging member.
+  // A leader keeps three eighths of the hard limit as log entries for a lagging member, and more
+  // only in spare memory.
+  options.knows_spare_memory =
+      options.api.memory_limit != 0 && options.api.memory_limit <= hard_limit;
   if (hard_limit != 0)
     options.server.max_log_bytes = std::max<std::uint64_t>(hard_limit / 8 * 3, 4 << 20);
   logger.info(

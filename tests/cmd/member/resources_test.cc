@@ -24,6 +24,7 @@ TEST_CASE("resources: the defaults follow the container") {
   CHECK(options.api.hard_memory_limit() == 128 << 20);
   CHECK(options.server.snapshot_catchup_bytes == 8 << 20);
   CHECK(options.server.max_unsynced_bytes == 8 << 20);
+  CHECK(options.knows_spare_memory);
   CHECK(logger.lines().size() == 1);
   CHECK(logger.contains("/sys/fs/cgroup/memory.max"));
 }
@@ -59,6 +60,7 @@ TEST_CASE("resources: flags override the container") {
     CHECK(options.api.memory_limit == limit);
     CHECK(options.api.hard_memory_limit == nullptr);
     CHECK(options.server.max_log_bytes == 48 << 20);
+    CHECK_FALSE(options.knows_spare_memory);
   }
 }
 

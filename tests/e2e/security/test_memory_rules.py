@@ -9,7 +9,7 @@ from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import PUT, RANGE, WATCH
 from e2e.security.memory_clients import COMPACT, DELETE, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions, watch
 from e2e.security.protobuf import number, part
-from harness import TRUSS
+from harness import TRUSS, wait_for
 from harness.faults import FaultyDisk
 
 pytestmark = NOT_SANITIZED
@@ -410,3 +410,57 @@ def test_a_stopped_follower_does_not_fill_the_leader(lab):
     follower.stop()
     assert Clients(leader).run(lambda clients: clients.fill(b"data", 150, 1_000_000)) < LIMIT_MIB
     assert follower.start().get("data/000149")
+
+
+DROPPED = "dropped raft entries that a member needs after its snapshot"
+
+
+def begin_transfer(lab, bytes_per_second):
+    """Returns a leader with a limit of 256 MiB, and a learner that is receiving its database of 30 MB."""
+    cluster = lab.cluster(TRUSS, flags=["--unsafe-no-fsync", f"--memory-limit={256 * MIB}", f"--snapshot-send-rate={bytes_per_second}"])
+    leader = cluster.leader()
+    Clients(leader).run(lambda clients: clients.fill(b"data", 60, 500_000))
+    learner = cluster.add(TRUSS, learner=True)
+    learner.launch()
+    leader.wait_for_log("sending database snapshot")
+    return leader, learner
+
+
+def write_megabytes(leader, megabytes):
+    """Returns the leader's peak in MiB. Three eighths of its limit are 101 MB."""
+    return Clients(leader).run(lambda clients: clients.fill(b"more", 2 * megabytes, 500_000))
+
+
+def test_a_new_member_catches_up_in_spare_memory(lab):
+    leader, learner = begin_transfer(lab, 4_000_000)
+    assert write_megabytes(leader, 115) < 256
+    wait_for(lambda: learner.get("more/000229", serializable=True), "the learner to catch up")
+    assert len({record["snapshot-index"] for record in leader.records if record["msg"] == "sending database snapshot"}) == 1
+    assert DROPPED not in leader.log
+
+
+def test_entries_in_spare_memory_are_dropped_before_a_client_waits(lab):
+    leader, _ = begin_transfer(lab, 300_000)
+    assert write_megabytes(leader, 300) < 256
+    assert leader.metrics()["truss_memory_delayed_requests_total"] == 0
+    leader.wait_for_log(DROPPED + ".*do not fit into the memory limit")
+    assert leader.log.count(DROPPED) == 1
+
+
+def test_entries_in_spare_memory_give_way_to_a_list(lab):
+    leader, _ = begin_transfer(lab, 300_000)
+    write_megabytes(leader, 135)
+    assert DROPPED not in leader.log
+
+    async def scenario(clients):
+        await (await clients.begin_list(b"more", 200)).finish()
+    assert Clients(leader).run(scenario) < 256
+    leader.wait_for_log(DROPPED)
+
+
+@pytest.mark.long
+def test_a_stalled_transfer_gets_no_spare_memory(lab):
+    leader, learner = begin_transfer(lab, 300_000)
+    write_megabytes(leader, 115)
+    learner.pause()
+    leader.wait_for_log(DROPPED + ".*has stopped responding")

@@ -1,5 +1,6 @@
 #include "truss/api/api.h"
 
+#include <algorithm>
 #include <future>
 #include <mutex>
 
@@ -141,6 +142,16 @@ void Api::install_metrics(net::Server& net) { impl_->http.install_metrics(net); 
 void Api::guard_peer_port(net::Server& net) { impl_->http.guard_peer_port(net); }
 
 UsageReport Api::usage() const { return impl_->services.dispatcher.usage().report(); }
+
+/// The margin of one share lets clients grow until the spare memory has been given back.
+bool Api::has_spare_memory(std::uint64_t new_bytes) const {
+  net::MemoryAccount& account = *impl_->services.context.memory;
+  if (!account.is_set()) return false;
+  account.note(new_bytes);
+  const net::MemoryThresholds at = account.thresholds();
+  return account.used() + at.share <= std::min(at.nearly_full, at.held) &&
+         account.counts().waiting == 0;
+}
 
 void Api::audit(const ViewLogin& login) {
   if (AuditLog* const log = impl_->services.dispatcher.audit()) log->log_login(login);

@@ -109,6 +109,10 @@ class Api {
   /// Returns who has loaded this member in the last minute and the last hour. It does no I/O and
   /// takes a few milliseconds at most. Thread: any.
   UsageReport usage() const;
+  /// Whether the member is well below the memory use at which clients wait or are rejected, and no
+  /// client waits now. `new_bytes` were allocated since the last call. Returns false if there is no
+  /// memory limit. Thread: any.
+  bool has_spare_memory(std::uint64_t new_bytes) const;
   /// Adds a login to the audit log, if that is enabled. It never blocks. Thread: any.
   void audit(const ViewLogin& login);
   /// After `patience`, makes all Lock and Campaign calls withdraw their keys and fail. It does not

@@ -16,6 +16,9 @@ constexpr std::uint64_t kUnneededLogBytes = 16 << 20;
 constexpr std::uint64_t kEntriesKeptAlone = 500;
 /// Many entries pile up while a snapshot is sent, and freeing them at once would delay heartbeats.
 constexpr std::uint64_t kMaxEntriesPerCompaction = 20'000;
+/// A receiver of a snapshot responds to heartbeats. After this many election timeouts of silence,
+/// its transfer counts as stalled. By default, that is the read timeout of peer connections.
+constexpr std::uint64_t kSilentElectionTimeouts = 5;
 
 /// Whether the log is complete, and an earlier process has continued it after the bootstrap.
 bool has_inherited_history(const raft::MemoryStorage& log) {
@@ -81,9 +84,58 @@ void LogRetention::release_before(raft::Index snapshot, const raft::ConfState& c
   if (snapshot.value() > keep) compact_to_ = std::max(compact_to_, snapshot - keep);
 }
 
+std::vector<LogRetention::Receiver> LogRetention::receivers(const raft::RawNode& node) const {
+  if (sends_.empty()) return {};
+  std::vector<Receiver> found;
+  const std::uint64_t patience = kSilentElectionTimeouts * member_.config.election_ticks();
+  for (const raft::PeerStatus& peer : node.status().peers) {
+    const raft::Progress& progress = peer.progress;
+    const auto sent = sends_.floor_of(progress.id);
+    if (!sent) continue;
+    const raft::Index floor = std::max(*sent, progress.match);
+    if (floor + 1 >= log_.first_index())
+      found.push_back({progress.id, floor, progress.silent_ticks < patience});
+  }
+  return found;
+}
+
+bool LogRetention::has_spare_memory() {
+  const std::uint64_t bytes = log_.payload_bytes();
+  const std::uint64_t before = std::min(bytes, std::exchange(checked_bytes_, bytes));
+  return member_.env.has_spare_memory && member_.env.has_spare_memory(bytes - before);
+}
+
+/// Drops entries up to `last` until the log fits `max_log_bytes`. While memory is spare, it keeps
+/// those that the receiver of a snapshot needs next, which would otherwise need another snapshot.
+/// Once the first of them is gone, the member is no longer a receiver, so the warning comes once.
+void LogRetention::shed_to_hard_limit(const raft::RawNode& node, raft::Index last) {
+  const std::uint64_t bytes = log_.payload_bytes();
+  const std::uint64_t limit = member_.config.max_log_bytes;
+  if (bytes <= limit) return;
+  const std::vector<Receiver> waiting = receivers(node);
+  const bool is_spare = !waiting.empty() && has_spare_memory();
+  for (const Receiver& receiver : waiting) {
+    if (is_spare && receiver.responds) last = std::min(last, receiver.floor);
+  }
+  log_.shed(last, limit);
+  for (const Receiver& receiver : waiting) {
+    if (receiver.floor + 1 >= log_.first_index()) continue;
+    member_.logger().warn(
+        "dropped raft entries that a member needs after its snapshot, so it will need another one",
+        {{"remote-peer-id", id_text(receiver.id)},
+         {"reason",
+          std::string_view(receiver.responds
+                               ? "the writes during the transfer do not fit into the memory limit; "
+                                 "raise the limit or --snapshot-send-rate, or write less"
+                               : "the member has stopped responding")},
+         {"raft-log-bytes", bytes},
+         {"kept-bytes", log_.payload_bytes()}});
+  }
+}
+
 /// Compacts the log in three steps, and never beyond `most`:
 /// 1. Up to `compact_to_`, but not beyond `floor`, after which a snapshot in transit needs entries.
-/// 2. If the log is still large, applied entries go until it fits the hard limit `max_log_bytes`.
+/// 2. If the log is still large, applied entries go; see shed_to_hard_limit().
 /// 3. Entries that all members have go until the log fits max_bytes().
 void LogRetention::compact(const raft::RawNode& node, raft::Index applied) {
   const raft::Index most = log_.first_index() + kMaxEntriesPerCompaction;
@@ -91,7 +143,7 @@ void LogRetention::compact(const raft::RawNode& node, raft::Index applied) {
   const raft::Index to = std::min({compact_to_, floor.value_or(compact_to_), most});
   if (to >= log_.first_index()) (void)log_.compact(to);
   if (log_.payload_bytes() <= max_bytes()) return;
-  log_.shed(std::min({applied, snapshot_, most}), member_.config.max_log_bytes);
+  shed_to_hard_limit(node, std::min({applied, snapshot_, most}));
   const raft::Index all = node.known_to_all().value_or(applied);
   log_.shed(std::min({all, applied, snapshot_, floor.value_or(all), most}), max_bytes());
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "consensus/replication/snapshot_sends.h"
 #include "state/this_member.h"
@@ -31,7 +32,17 @@ class LogRetention {
   void compact(const raft::RawNode& node, raft::Index applied);
 
  private:
+  /// A member that receives a snapshot, or has just received one, and can continue from the log.
+  struct Receiver {
+    raft::NodeId id;
+    raft::Index floor;  ///< it needs the entries after this one
+    bool responds = false;
+  };
+
   std::uint64_t max_bytes() const;
+  std::vector<Receiver> receivers(const raft::RawNode& node) const;
+  bool has_spare_memory();
+  void shed_to_hard_limit(const raft::RawNode& node, raft::Index last);
   void release_before(raft::Index snapshot, const raft::ConfState& conf);
 
   const ThisMember& member_;
@@ -40,6 +51,7 @@ class LogRetention {
   raft::Index snapshot_;    ///< the index of the newest snapshot, on disk or in memory
   raft::Index compact_to_;  ///< the entries up to this one may be dropped
   bool must_drop_first_entry_;
+  std::uint64_t checked_bytes_ = 0;  ///< the log's size at the last has_spare_memory()
 };
 
 }  // namespace truss::server

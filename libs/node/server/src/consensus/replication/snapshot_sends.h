@@ -43,6 +43,12 @@ class SnapshotSends {
   bool is_sending() const {
     return std::ranges::any_of(sends_, [](const auto& send) { return !send.second.gone_at; });
   }
+  bool empty() const { return sends_.empty(); }
+  /// Returns the index above which `peer` needs the entries, if floor() covers a snapshot for it.
+  std::optional<raft::Index> floor_of(raft::NodeId peer) const {
+    const auto it = sends_.find(peer);
+    return it == sends_.end() ? std::nullopt : std::optional(it->second.index);
+  }
   /// Entries above the index must stay; nullopt if none must.
   std::optional<raft::Index> floor(MonoTime now) {
     std::erase_if(sends_, [now](const auto& s) {
