@@ -11,6 +11,7 @@ endif()
 
 if(TRUSS_STATIC)
   execute_process(COMMAND ${PROJECT_SOURCE_DIR}/packaging/bill-of-materials ${PROJECT_VERSION} ${TRUSS_STATIC_ROOT}/sources
-    OUTPUT_FILE ${TRUSS_STATIC_ROOT}/licences/truss.cdx.json COMMAND_ERROR_IS_FATAL ANY)
+    ${CMAKE_CXX_COMPILER_VERSION} OUTPUT_FILE ${TRUSS_STATIC_ROOT}/licences/truss.cdx.json COMMAND_ERROR_IS_FATAL ANY)
+  configure_file(packaging/gcc-runtime.in ${TRUSS_STATIC_ROOT}/licences/gcc-runtime @ONLY)
   install(DIRECTORY ${TRUSS_STATIC_ROOT}/licences DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT libraries)
 endif()

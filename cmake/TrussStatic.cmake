@@ -1,11 +1,7 @@
 # Builds statically linked programs. Dependencies are searched for in a sysroot that contains only static libraries.
-if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
-  message(FATAL_ERROR " truss: the static programs link the C++ library of GCC 14, which is too old for GCC ${CMAKE_CXX_COMPILER_VERSION}; "
-    "install g++-14 for ${TRUSS_STATIC}, delete ${CMAKE_BINARY_DIR}, and build again")
-endif()
 set(TRUSS_STATIC_ROOT ${CMAKE_BINARY_DIR}/libraries/root)
 execute_process(COMMAND ${PROJECT_SOURCE_DIR}/scripts/lib/static-libraries ${TRUSS_STATIC} ${CMAKE_BINARY_DIR}/libraries
-  COMMAND_ERROR_IS_FATAL ANY)
+  ${CMAKE_C_COMPILER} COMMAND_ERROR_IS_FATAL ANY)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS scripts/packages scripts/lib/static-libraries)
 
 set(CMAKE_FIND_ROOT_PATH ${TRUSS_STATIC_ROOT})
@@ -16,7 +12,10 @@ endforeach()
 set(ENV{PKG_CONFIG_SYSROOT_DIR} ${TRUSS_STATIC_ROOT})
 set(ENV{PKG_CONFIG_LIBDIR} ${TRUSS_STATIC_ROOT}/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE}/pkgconfig)
 
-# The host provides only the compiler, with its own headers and those of its C++ library. The directories are named
+# The generated code must match Debian's libprotobuf, even if PATH has a newer protoc.
+set(Protobuf_PROTOC_EXECUTABLE /usr/bin/protoc CACHE FILEPATH "Debian's Protocol Buffers compiler")
+
+# The host provides only the compiler, with its own headers, libstdc++ and libgcc. The directories are named
 # explicitly, because a cross compiler searches its own C library before a sysroot.
 set(CMAKE_CXX_STANDARD_INCLUDE_DIRECTORIES ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES})
 list(FILTER CMAKE_CXX_STANDARD_INCLUDE_DIRECTORIES INCLUDE REGEX "/c\\+\\+/|/lib/gcc")

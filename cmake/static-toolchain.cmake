@@ -7,7 +7,6 @@ if(TRUSS_STATIC STREQUAL "arm64")
 else()
   set(CMAKE_SYSTEM_PROCESSOR x86_64)
 endif()
-set(CMAKE_C_COMPILER ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu-gcc)
-# GCC 14 matches the C++ library that the programs link. An older compiler works too.
-find_program(TRUSS_STATIC_COMPILER NAMES ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu-g++-14 ${CMAKE_SYSTEM_PROCESSOR}-linux-gnu-g++ REQUIRED)
-set(CMAKE_CXX_COMPILER ${TRUSS_STATIC_COMPILER})
+execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/../scripts/lib/static-compiler ${TRUSS_STATIC}
+  OUTPUT_VARIABLE CMAKE_CXX_COMPILER OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+string(REGEX REPLACE "g\\+\\+([^/]*)$" "gcc\\1" CMAKE_C_COMPILER ${CMAKE_CXX_COMPILER})

@@ -108,13 +108,15 @@ use_environments() {
 # configured PRESET: succeeds if the preset was configured after the list of dependencies last changed.
 configured() { [ "build/$1/build.ninja" -nt cmake/TrussPackages.cmake ]; }
 
+gcc_minimum() { sed -n 's/.*truss_check_dependency(GCC \([0-9]*\) .*/\1/p' "$TRUSS_ROOT/cmake/TrussPackages.cmake"; }
+
 # system_shortfall: prints in one line why the system cannot build Truss, or nothing if it can.
 system_shortfall() {
   local program absent=() version minimum
   for program in "${CC:-cc}" "${CXX:-c++}" cmake ninja pkg-config; do have "${program%% *}" || absent+=("$program"); done
   # Configuring also checks the compiler, but an outdated CMake would hide that result.
   if version=$(${CXX:-c++} -dumpversion 2>/dev/null); then
-    minimum=$(sed -n 's/.*truss_check_dependency(GCC \([0-9]*\) .*/\1/p' "$TRUSS_ROOT/cmake/TrussPackages.cmake")
+    minimum=$(gcc_minimum)
     at_least "$version" "$minimum" || absent+=("GCC >= $minimum (${CXX:-c++} is version $version)")
   fi
   if have cmake; then

@@ -19,7 +19,7 @@ done
 check "the alert rules and the dashboard are there" ls "$root"/share/truss/monitoring/truss-{alerts.yml,dashboard.json}
 runbook=$(sed -n 's|.*"file:///usr/local\(.*\)" }}\(.*\)#trussmemberdown.*|\1\2|p' "$root/share/truss/monitoring/truss-alerts.yml")
 check "the alerts link to the manual in the archive" test -f "$root$runbook"
-check "licences are there" ls "$root"/share/doc/truss/{LICENSE,licences/{libssl-dev,libc6-dev,LGPL-2.1}}
+check "licences are there" ls "$root"/share/doc/truss/{LICENSE,licences/{libssl-dev,libc6-dev,gcc-runtime,LGPL-2.1}}
 openssl=$(grep -aoP -m 1 'OpenSSL \K3\.\d+\.\d+' "$root/bin/member" | head -n 1)
 check "the bill of materials names the linked OpenSSL" grep -qF "pkg:deb/debian/openssl@$openssl-" "$root/share/doc/truss/licences/truss.cdx.json"
 

@@ -11,6 +11,7 @@ name=$(tar -xOf "$image" index.json | grep -om 1 'localhost/truss:[0-9.]*' | hea
 
 unpack() { skopeo copy -q --override-arch "$1" "oci-archive:$image" "oci:$WORK/oci:$1" && umoci unpack --image "$WORK/oci:$1" "$WORK/$1"; }
 for pair in amd64:x86-64 arm64:aarch64; do
+  [[ ${TRUSS_IMAGE_ARCHS:-amd64 arm64} == *"${pair%:*}"* ]] || continue
   check "the image for ${pair%:*} is unpacked" unpack "${pair%:*}"
   for program in etcd etcdctl; do
     check "with its own $program" says "${pair#*:}" file -bL "$WORK/${pair%:*}/rootfs/usr/local/bin/$program"

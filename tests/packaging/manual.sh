@@ -52,9 +52,10 @@ if [ -n "$image" ]; then
   check "and runs it" typed "podman run -d --name c --network host --cgroups disabled --ulimit host localhost/truss:\$(podman images --format '{{.Tag}}') \
     etcd $(at 10.0.0.8) --initial-cluster default=http://10.0.0.8:2380"
   check "with etcdctl inside" soon typed "podman exec c etcdctl --endpoints 10.0.0.8:2379 endpoint health"
-  check "the registry has both processors" says arm64 typed "skopeo inspect --raw docker://localhost:5001/truss:\$(podman images --format '{{.Tag}}')"
+  archs=${TRUSS_IMAGE_ARCHS:-amd64 arm64}
+  check "the registry has the image's last architecture" says "${archs##* }" typed "skopeo inspect --raw docker://localhost:5001/truss:\$(podman images --format '{{.Tag}}')"
   check "the release's script pushes it, and prints its digest" typed 'eval "$(./push build/archives/*.tar localhost:5001/team)"
-    [ "$name" = localhost:5001/team/truss ] && skopeo inspect --raw "docker://$name@$digest" | grep arm64'
+    [ "$name" = localhost:5001/team/truss ] && skopeo inspect --raw "docker://$name@$digest" | grep '"${archs##* }"
   check "containerd takes it" says localhost/truss: typed "cd build/archives; $(block guides/kubeadm kubeadm-import); ctr -n k8s.io images ls -q"
 fi
 
