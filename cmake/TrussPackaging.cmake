@@ -31,6 +31,20 @@ foreach(component_package libraries:libs member:member tools:tools development:d
     COMPONENT ${component} EXCLUDE_FROM_ALL)
 endforeach()
 
+# The runtime libraries of a compiler that the distribution did not provide are newer than those on the target machine.
+if(BUILD_SHARED_LIBS)
+  foreach(name libstdc++.so.6 libgcc_s.so.1)
+    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${name} OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE)
+    file(REAL_PATH "${path}" path)
+    if(EXISTS "${path}" AND NOT path MATCHES "^(/usr)?/lib")
+      install(FILES ${path} DESTINATION ${TRUSS_INSTALL_LIBDIR} RENAME ${name} COMPONENT libraries EXCLUDE_FROM_ALL)
+      configure_file(${packaging}/gcc-runtime.in gcc-runtime @ONLY)
+      install(FILES ${CMAKE_BINARY_DIR}/gcc-runtime DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/truss-libs
+        COMPONENT libraries EXCLUDE_FROM_ALL)
+    endif()
+  endforeach()
+endif()
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_COMPONENTS_ALL libraries member tools development)
 set(CPACK_PACKAGE_NAME truss)
