@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 60
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm # Debian 12, with the Go release that builds etcd.
+      image: golang:1.27-bookworm # Debian 12, with the Go release that builds etcd.
       options: --privileged --init # The tests create namespaces and mount file systems.
     env:
       CCACHE_DIR: /var/cache/ccache
@@ -27,6 +27,11 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # TRUSS_BASE can be any number of commits back.
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: scripts/lib/install-toolchain
       - uses: actions/cache@v6
         with:
           path: ${{ env.CCACHE_DIR }}

@@ -40,7 +40,7 @@ jobs:
         part: ${{ fromJSON(needs.plan.outputs.parts) }}
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm # Debian 12, with the Go release that builds etcd.
+      image: golang:1.27-bookworm # Debian 12, with the Go release that builds etcd.
       options: --privileged --init # The tests create namespaces and mount file systems.
     steps:
       - uses: actions/checkout@v7
@@ -49,10 +49,10 @@ jobs:
           fetch-depth: 0 # Some tests build the baseline release or its examples.
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
-        if: matrix.part == 'newest' || matrix.part == 'guest'
         with:
           init-shell: none
           generate-run-shell: false
+      - run: scripts/lib/install-toolchain 'openjdk>=25' maven
       - run: scripts/soak "$PART"
         env:
           PART: ${{ matrix.part }}

@@ -18,7 +18,7 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm # Debian 12, with the Go release that builds etcd.
+      image: golang:1.27-bookworm # Debian 12, with the Go release that builds etcd.
       options: --init
     outputs:
       images: ${{ steps.list.outputs.images }}
@@ -31,6 +31,11 @@ jobs:
         run: |
           grep -F "project(truss VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
           : "${IMAGE_REGISTRY:?set this repository variable to the registry that receives the images}"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: scripts/lib/install-toolchain 'gxx_impl_linux-aarch64>=16'
       - run: |
           built=$(scripts/release --as-etcd 3.5 --as-etcd 3.6 --as-etcd 3.7)
           mv "$built" release
@@ -48,7 +53,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init # The tests create namespaces and mount file systems.
     steps:
       - uses: actions/checkout@v7
@@ -58,6 +63,11 @@ jobs:
         with:
           name: release
           path: build/published
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: scripts/lib/install-toolchain
       - run: source scripts/lib/common.sh && install_missing test run package anywhere && oracle
       - run: tests/packaging/release.sh build/published
   docker:

@@ -7,6 +7,11 @@ version=${1:-}
 commit=$(<"tests/data/releases/$version/commit")
 git cat-file -e "$commit" 2>/dev/null || { say "this checkout lacks commit $commit of release $version; run git fetch --unshallow"; exit 1; }
 
+# Release 0.9.0 was written for Debian's own compiler and CMake, and needs libraries that Truss no longer uses.
+install_missing build baseline
+unset CC CXX CMAKE_PREFIX_PATH
+PATH=/usr/bin:$PATH
+
 tree=$TRUSS_ROOT/build/releases/$version
 mkdir -p "$tree"
 git archive "$commit" | tar -x -C "$tree" # The files get the commit's time, so a second run compiles nothing.
