@@ -13,7 +13,7 @@ SOURCE = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("TRUSS_BIN", SOURCE / "build/release/bin")).resolve()
 ORACLE = Path(os.environ.get("TRUSS_ORACLE", SOURCE / "build/oracle/root/usr/bin"))
 
-# The scripts unpack etcd 3.4.23 from Debian. Go 1.26 or later builds these releases when a test first needs them.
+# The scripts unpack etcd 3.4.23 from Debian. Go 1.27 or later builds these releases when a test first needs them.
 ETCD_VERSIONS = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
 
 

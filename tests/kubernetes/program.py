@@ -10,8 +10,7 @@ from harness import Unavailable
 
 MODULE, VERSION = "k8s.io/kubernetes", "v1.38.0-rc.0"
 PACKAGE = f"{MODULE}/test/integration/apiserver/storage"
-# This release of Kubernetes needs Go 1.27. An older Go fetches that toolchain from the module proxy.
-GO_ENV = {"GOTOOLCHAIN": "go1.27.3", "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=mod -buildvcs=false"}
+GO_ENV = {"CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=mod -buildvcs=false"}
 # Without optimization, debug information and parallel compilers, the build needs much less time and memory.
 BUILD_FLAGS = ["-p=1", "-vet=off", "-gcflags=all=-dwarf=false", "-gcflags=k8s.io/...=-N -l -dwarf=false", "-ldflags=-s -w"]
 

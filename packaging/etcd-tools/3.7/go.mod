@@ -1,7 +1,7 @@
 // Pins the etcdctl and etcdutl of etcd 3.7.
 module truss/etcd-tools
 
-go 1.26.0
+go 1.27
 
 tool (
 	go.etcd.io/etcd/etcdctl/v3

@@ -11,7 +11,7 @@ from harness import SOURCE, Unavailable, go_program
 from harness.programs import ETCD_VERSIONS
 
 SOURCES = Path(__file__).with_name("steady_load")
-JETCD_VERSION = "0.8.5"
+JETCD_VERSION = "0.8.7"
 POM = f"""<project><modelVersion>4.0.0</modelVersion><groupId>test</groupId><artifactId>load</artifactId><version>1</version>
 <dependencies><dependency><groupId>io.etcd</groupId><artifactId>jetcd-core</artifactId><version>{JETCD_VERSION}</version></dependency>
 </dependencies></project>"""
@@ -39,7 +39,7 @@ def build_go_load():
     version = ETCD_VERSIONS["3.7"]
     with tempfile.TemporaryDirectory() as module:
         shutil.copy(SOURCES / "main.go", module)
-        Path(module, "go.mod").write_text(f"module steady_load\n\ngo 1.19\n\nrequire go.etcd.io/etcd/client/v3 v{version}\n")
+        Path(module, "go.mod").write_text(f"module steady_load\n\ngo 1.27\n\nrequire go.etcd.io/etcd/client/v3 v{version}\n")
         return go_program(module, f"steady-load-{version}")
 
 
@@ -60,4 +60,4 @@ def java_load_command():
         if fetch.returncode != 0:
             raise Unavailable("Maven Central is unreachable")
         (home / "complete").touch()
-    return ["java", "-XX:TieredStopAtLevel=1", "-cp", f"{home}/lib/*", SOURCES / "SteadyLoad.java"]
+    return ["java", "--source", "25", "-XX:TieredStopAtLevel=1", "-cp", f"{home}/lib/*", SOURCES / "SteadyLoad.java"]

@@ -106,7 +106,7 @@ class TestMixedCluster(Scenario):
 def test_the_go_client_of_the_release_works_through_every_member(lab, layout):
     version = ETCD_VERSIONS[layout.kinds[-1].release]
     module = shutil.copytree(Path(__file__).with_name("go_client"), lab.dir / "go_client")
-    (module / "go.mod").write_text(f"module go_client\n\ngo 1.19\n\nrequire go.etcd.io/etcd/client/v3 v{version}\n")
+    (module / "go.mod").write_text(f"module go_client\n\ngo 1.27\n\nrequire go.etcd.io/etcd/client/v3 v{version}\n")
     client = go_program(module, f"cluster-client-{version}")
     cluster = lab.cluster(*layout.kinds)
     cluster.make_leader(first_of(cluster, layout.leader))

@@ -70,7 +70,7 @@ def test_python_puts_and_gets_large_values_concurrently(lab, member, start):
 def test_go_puts_large_values_concurrently(lab, member, start):
     """grpc-go interleaves the frames of concurrent requests, so none is complete before all have begun."""
     module = shutil.copytree(Path(__file__).with_name("concurrent_puts"), lab.dir / "concurrent_puts")
-    (module / "go.mod").write_text(f"module concurrent_puts\n\ngo 1.19\n\nrequire go.etcd.io/etcd/client/v3 v{ETCD_VERSIONS['3.6']}\n")
+    (module / "go.mod").write_text(f"module concurrent_puts\n\ngo 1.27\n\nrequire go.etcd.io/etcd/client/v3 v{ETCD_VERSIONS['3.6']}\n")
     run(go_program(module), f"--endpoint=127.0.0.1:{start(lab, member.client_port)}", "--count=24")
     assert member.count() == 24
 

@@ -1,6 +1,6 @@
 module truss/tests/libs/bolt/bbolt
 
-go 1.17
+go 1.27
 
 require go.etcd.io/bbolt v1.3.6
 

@@ -1,3 +1,3 @@
 module truss/tests/x509
 
-go 1.21
+go 1.27
