@@ -158,7 +158,7 @@ def test_fsck_takes_no_leftover_snap_file_for_a_loss_after_a_rollback(lab):
     assert member.start().count() == 12
 
 
-def test_fsck_does_not_claim_a_loss_if_only_the_wal_was_rolled_back(lab):
+def test_a_repair_keeps_the_database_if_only_the_wal_was_rolled_back(lab):
     member = lab.member(TRUSS, *QUICK)
     member.stop()
     backup = back_up(lab, member)
@@ -168,7 +168,8 @@ def test_fsck_does_not_claim_a_loss_if_only_the_wal_was_rolled_back(lab):
     shutil.copytree(backup / "member/wal", member.data / "member/wal")
     assert member.launch().wait() == 1 and "a copy of a running member needs --force-new-cluster once" in member.last_line
     assert "it needs `walctl repair` first" in walctl("fsck", member.data, code=11).out
-    walctl("repair", member.data)
+    walctl("repair", member.data, code=5)  # The newer WAL may have had writes that the database lacks.
+    walctl("repair", "--discard-lost", member.data)
     assert member.start().count() == 5
 
 

@@ -89,7 +89,7 @@ def test_fsck_does_not_call_a_changed_value_intact_or_an_intact_wal_lost(lab, re
     assert report.lines[1] == ("UNKNOWN" if restored else "SAFE-TRIM") and ": lost" not in report.out
 
 
-def test_fsck_does_not_ask_for_a_backup_if_a_repair_loses_nothing(lab):
+def test_fsck_offers_a_repair_if_the_database_has_every_known_entry(lab):
     member = lab.member(ETCD, *QUICK)
     put_keys(member, "key", 1, 5)
     member.put("last", "needle" * 200)
@@ -98,7 +98,7 @@ def test_fsck_does_not_ask_for_a_backup_if_a_repair_loses_nothing(lab):
     with wal.open("r+b") as file:
         file.truncate(file.read(1 << 20).index(b"needle") + 600)
     report = walctl("fsck", member.data, code=11)
-    assert "backup" not in report.out
+    assert report.out.startswith("Give up the end of the WAL") and "snapctl restore" not in report.out
     follow(lab, report)
     assert member.start().count() == 6
 
