@@ -117,6 +117,27 @@ TEST_CASE("a large deletion under many overlapping watches keeps its place, and 
   CHECK(budget->hold(&f, kBudget));
 }
 
+TEST_CASE("a few ranges that share two deletions are charged once for each, and stay in order") {
+  constexpr int kKeys = 3000;
+  constexpr int kWatches = 9;
+  Fixture f;
+  for (int i = 0; i < 2 * kKeys; ++i) f.put(std::to_string(10'000 + i), "v");
+  const auto budget = std::make_shared<BurstBudget>([] { return 8 << 20; });
+  const auto queue = std::make_shared<WatchQueue>(
+      nullptr, WatchQueue::kLimit, [] { return 0; }, budget);
+  const auto stream = f.store->watch_stream(queue);
+  for (int i = 0; i < kWatches; ++i)
+    stream->create({.key = "1", .range_end = "2" + std::to_string(i)});
+  while (queue->take()) continue;
+  f.del("1", std::to_string(10'000 + kKeys));
+  f.del("1", "2");
+  for (int i = 0; i < 2 * kWatches; ++i) {
+    const auto response = queue->take();
+    REQUIRE(response.has_value());
+    CHECK(response->revision == f.store->current_revision() - 1 + i / kWatches);
+  }
+}
+
 TEST_CASE("overlapping watches get the same events live as from history") {
   constexpr std::uint64_t kKeys = 2000;
   SeededRandom random(1);

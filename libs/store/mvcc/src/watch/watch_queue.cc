@@ -28,12 +28,11 @@ bool has_one_revision(const WatchResponse& response) {
   return first_revision(response) == response.events.back().kv->mod_revision;
 }
 
-/// Returns the bytes of events that the first response adds to a queue. A list from which
-/// consecutive responses select counts for the last of them, which keeps it in memory the longest.
+/// Returns the bytes of events that the first response adds to a queue. A list that
+/// consecutive responses share counts for the last of them, which keeps it in memory the longest.
 std::size_t added_bytes(std::span<const WatchResponse> responses) {
   const WatchResponse& first = responses.front();
-  const bool is_kept = first.selection != nullptr && responses.size() > 1 &&
-                       responses[1].events.begin() == first.events.begin();
+  const bool is_kept = responses.size() > 1 && responses[1].events.begin() == first.events.begin();
   return is_kept ? 0 : first.event_bytes;
 }
 
