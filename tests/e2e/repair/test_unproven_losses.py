@@ -224,6 +224,34 @@ def test_a_corrupt_database_does_not_hide_a_corrupt_end(lab):
     assert "may have been acknowledged" in walctl("repair", "--discard-lost", data.path).err and data.verdict() == "CLEAN"
 
 
+@pytest.mark.parametrize("rolls_back", [False, True], ids=["rebuild", "rollback"])
+@pytest.mark.parametrize("kind", [ETCD, TRUSS], ids=["etcd", "truss"])
+def test_a_database_repair_does_not_hide_a_missing_end(lab, kind, rolls_back):
+    cluster = lab.cluster(kind, kind, kind, flags=QUICK)
+    member, data = cluster[0], DataDir(cluster[0].data)
+    for number in range(6):
+        member.put(f"early{number}", "." * (PAGE // 3))
+    member.stop()
+    end = data.used_bytes()
+    member.start().put("late")
+    for each in cluster:
+        each.stop()
+    (data.path / "member/wal/last-sync").unlink(missing_ok=True)
+    os.truncate(data.wal, end)
+    assert "--discard-lost" in walctl("reset-members", NEW_CLUSTER, data.path, code=5).err
+
+    data.zero_leaf(of_last_transaction=rolls_back)
+    assert "does not notice" not in walctl("fsck", data.path, code=None).out
+    for each in cluster:
+        each.kind = TRUSS
+    member.launch()
+    wait_for((data.path / "member/lost-data").exists, "the member to record its loss")
+    cluster[1].launch()
+    cluster[2].start()
+    wait_for(lambda: not (data.path / "member/lost-data").exists(), "the member to catch up")
+    assert member.wait_serving().get("late") is not None
+
+
 @pytest.mark.parametrize("damage", ["truncated", "corrupt"])
 def test_a_repair_does_not_hide_a_loss_from_a_new_cluster(lab, damage):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS)

@@ -148,6 +148,7 @@ class Inspector {
     if (auto proof = proof_of_truncation(db, remains))
       return refuse_truncated(*std::move(proof), std::move(remains));
     add_torn_commit(db, remains.log);
+    add_rolled_back_commit(db, remains.log);
     const Result<> keeps_v2_keys = check_v2_keys(remains);
     found_.wal_repair = WalRepair::plan(std::move(remains), config_);
     if (found_.wal_repair && !keeps_v2_keys)
@@ -178,6 +179,25 @@ class Inspector {
     log.end_known = false;
     log.corruption = dir_.wal + ": a hard state after unreadable records shows that entry " +
                      std::to_string(summary().state.commit.value()) + " was committed";
+  }
+
+  /// Marks `log` as corrupt if it ends before the corrupt transaction that a rollback would
+  /// discard.
+  void add_rolled_back_commit(const StartingDb& db, wal::Salvage& log) const {
+    if (!db.older || !log.corruption.empty() || !log.identity || config_.force_new_cluster ||
+        !has_applied_beyond(log.last.index, *log.identity))
+      return;
+    log.end_known = false;
+    log.corruption = dir_.wal + ": the log ends at entry " +
+                     std::to_string(log.last.index.value()) + ", but the last transaction of " +
+                     dir_.db + " has applied later entries";
+  }
+
+  /// Whether the newest readable state of the database lists this member, and is ahead of `end`.
+  bool has_applied_beyond(raft::Index end, const wal::Identity& self) const {
+    const auto db = last_readable_summary(env_.files, dir_.db);
+    return db && db->meta.consistent_index > end.value() &&
+           std::ranges::contains(db->membership.members, self.node_id, &Member::id);
   }
 
   /// Returns the proof that a WAL, whose end seems to be known, has lost committed entries.
@@ -279,6 +299,8 @@ class Inspector {
     DatabaseFault fault;
     fault.needs_peer_state =
         found_.wal_repair && found_.wal_repair->obstacle() == WalRepair::Obstacle::kDatabaseTooOld;
+    // The repair of a corrupt WAL records a loss itself, unless a peer's state replaces that WAL.
+    const bool hides_loss = replayable.intact || fault.needs_peer_state;
     if (fault.needs_peer_state) replayable.intact = false;
     fault.peers = known_peers(dir_, config_, env_.files, replayable);
     std::optional<DatabaseCorruption> damage = find_corruption(replayable);
@@ -289,6 +311,11 @@ class Inspector {
     if (const auto newest = read_db_summary(env_.files, dir_.db); newest && found_.belongs) {
       found_.belongs = check_database_belongs(*newest, replayable, dir_, env_.files);
     }
+    raft::Index end = replayable.last;
+    for (const raft::SnapshotMark& mark : replayable.snapshots) end = std::max(end, mark.index);
+    fault.proves_lost_end = hides_loss && !config_.force_new_cluster &&
+                            !std::ranges::all_of(fault.peers, &Member::is_learner) &&
+                            has_applied_beyond(end, *replayable.identity);
     fault.trusts_own_file = damage.has_value();
     fault.damage = damage.value_or(DatabaseCorruption{undecodable_text()});
     fault.wal = std::move(replayable);

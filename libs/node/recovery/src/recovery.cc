@@ -103,6 +103,8 @@ class Rehearsal {
     return {};
   }
   Result<> rebuild_database(Inspection& found) {
+    if (found.database_fault->proves_lost_end)
+      conclude(kNeedsPeers, "the WAL ends before the last entry that the database has applied");
     TRUSS_ASSIGN(found, after_database_repair(found));
     return {};
   }

@@ -9,6 +9,7 @@
 #include "truss/common/visible_text.h"
 #include "truss/recovery/database_rebuild.h"
 #include "truss/recovery/fetched_records.h"
+#include "truss/recovery/lost_data.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/recovery/record_matching.h"
 #include "truss/recovery/unreadable_pages.h"
@@ -282,6 +283,7 @@ class StartupRepair {
                         const std::string& records_by_source) {
     TRUSS_TRY(vacate_pages(env_.files, env_.process, path,
                            unreadable_pages(open_corrupt({.direct = true}).get(), corruption_)));
+    if (fault_.proves_lost_end) TRUSS_TRY(record_lost_entries(env_.files, config_, {}, {}));
     if (snapshot) {
       // Once the WAL has the snapshot, this file must survive a crash.
       const std::string received = received_db_path(dir_.snap, snapshot->index);

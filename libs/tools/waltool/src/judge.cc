@@ -267,7 +267,8 @@ EndLoss end_loss_of(const Evidence& e, const Judgement& judgement) {
   if (!hides || !e.member || e.lost_data) return EndLoss::kNone;
   // A member that stops at another fault, such as a corrupt database, makes no decision on the end.
   const bool fetches = e.member_passes(Case::kLostEntries);
-  if (!fetches && !e.ends_before_database() && !has_corrupt_end(e, judgement.repair.last))
+  if (!fetches && !e.ends_before_database(Case::kUnrepairableWal) &&
+      !has_corrupt_end(e, judgement.repair.last))
     return EndLoss::kNone;
   const bool has_peers = fetches || known_members(e, judgement.former_members).other_voters() > 0;
   const bool truss_wrote_last = e.db ? !e.db->foreign : e.synced.has_value();

@@ -16,6 +16,9 @@ struct DatabaseFault {
   std::vector<Member> peers;
   bool trusts_own_file = true;    ///< false if records with valid checksums cannot be decoded
   bool needs_peer_state = false;  ///< the member's own state cannot repair its corrupt WAL
+  /// Only the database that is to be replaced shows that the WAL has lost its end. The repair
+  /// therefore writes `member/lost-data` first.
+  bool proves_lost_end = false;
 };
 
 /// Replaces the database of a member that has not started. The first of these that works is taken:

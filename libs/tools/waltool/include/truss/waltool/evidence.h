@@ -124,16 +124,15 @@ struct Evidence : recovery::StoredFiles {
   bool member_passes(Case row) const {
     return member && std::ranges::count(member->cases, row) > 0;
   }
-  /// Whether the member refuses a WAL that has lost entries which the database has applied.
-  bool ends_before_database() const {
-    return member_ends_at(Case::kUnrepairableWal) && db &&
-           db->meta.consistent_index > last_known().value();
+  /// Whether the member takes `row` for a WAL that has lost entries which the database has applied.
+  bool ends_before_database(Case row) const {
+    return member_passes(row) && db && db->meta.consistent_index > last_known().value();
   }
   /// Whether a file or the member's decision shows that acknowledged entries may be missing.
   bool is_known_incomplete() const {
-    return lost_data || ends_before_sync || ends_before_database() ||
-           member_passes(Case::kLostEntries) || member_ends_at(Case::kNoCopy) ||
-           member_would(Outcome::kStartsIncomplete);
+    return lost_data || ends_before_sync || ends_before_database(Case::kUnrepairableWal) ||
+           ends_before_database(Case::kCorruptDatabase) || member_passes(Case::kLostEntries) ||
+           member_ends_at(Case::kNoCopy) || member_would(Outcome::kStartsIncomplete);
   }
   /// Whether a sole voter refuses the end of its WAL as a torn write, because it has no database.
   bool is_cut_without_database() const {
