@@ -1,5 +1,5 @@
-"""Checks how tests/bench/survey judges its rows. The figures here are made up."""
-from bench.survey import targets
+"""Checks how tests/bench/survey judges and publishes its rows. The figures here are made up."""
+from bench.survey import summary, targets
 
 
 def row(ours, data="keys-120MB", **sides):
@@ -25,3 +25,7 @@ def test_a_large_row_is_compared_with_the_small_one_and_with_the_earlier_build()
     small, large = row([20, 20, 5], "keys-12MB"), row([400, 400, 5], before=[200, 200, 5])
     assert list(targets.large_tool_rows([small, large], 120)) == [
         (large, ["ten times the data costs 20 times as much", "CPU time is 2.00 times the earlier build's"])]
+
+
+def test_the_page_matches_the_saved_results():
+    assert summary.PAGE.read_text() == summary.page(), "run tests/bench/survey/run draw"
