@@ -224,10 +224,19 @@ def test_a_corrupt_database_does_not_hide_a_corrupt_end(lab):
     assert "may have been acknowledged" in walctl("repair", "--discard-lost", data.path).err and data.verdict() == "CLEAN"
 
 
+def add_by_promotion(cluster, kind):
+    learner = cluster.add(kind, learner=True).launch()
+    learner_id = next(listed["ID"] for listed in cluster[0].call("cluster/member/list")["members"] if listed.get("isLearner"))
+    wait_for(lambda: cluster[0].ctl("member", "promote", f"{int(learner_id):x}", code=None).code == 0, "the promotion")
+    learner.wait_serving()
+
+
 @pytest.mark.parametrize("rolls_back", [False, True], ids=["rebuild", "rollback"])
 @pytest.mark.parametrize("kind", [ETCD, TRUSS], ids=["etcd", "truss"])
 def test_a_database_repair_does_not_hide_a_missing_end(lab, kind, rolls_back):
-    cluster = lab.cluster(kind, kind, kind, flags=QUICK)
+    cluster = lab.cluster(kind, flags=QUICK)
+    for _ in range(2):
+        add_by_promotion(cluster, kind)
     member, data = cluster[0], DataDir(cluster[0].data)
     for number in range(6):
         member.put(f"early{number}", "." * (PAGE // 3))

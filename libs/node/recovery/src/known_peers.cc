@@ -44,7 +44,12 @@ void apply_to_roster(const raft::ConfChange& change, bool committed, Roster& ros
     return;
   }
   const auto context = cluster::parse_member_json(change.context.view());
-  if (!context || context->is_promote) return;
+  if (!context) return;
+  if (context->is_promote) {
+    if (const auto known = roster.members.find(change.node_id); known != roster.members.end())
+      known->second.is_learner = false;
+    return;
+  }
   // An update may have been rejected, so the earlier URLs stay.
   Member& member = roster.members.try_emplace(change.node_id, context->member).first->second;
   for (const std::string& url : context->member.peer_urls) {
