@@ -42,6 +42,10 @@ target_compile_options(truss_flags INTERFACE
   -Woverloaded-virtual -Wextra-semi -Wimplicit-fallthrough -fno-semantic-interposition -pthread)
 # Debian 12's Abseil includes <ciso646>, which consists of a #warning.
 target_compile_options(truss_flags INTERFACE -Wno-cpp)
+if(NOT PROJECT_IS_TOP_LEVEL OR TRUSS_LTO)
+  # It also needs <cstdint> without including it, and these builds have no precompiled header that does.
+  target_compile_options(truss_flags INTERFACE "SHELL:-include cstdint")
+endif()
 if(PROJECT_IS_TOP_LEVEL)
   # __FILE__ without the checkout's folder: ccache then knows what was compiled in another one.
   target_compile_options(truss_flags INTERFACE -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)

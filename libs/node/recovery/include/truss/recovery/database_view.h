@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstdint>
+// Debian 12's Abseil needs <cstdint>, but does not include it.
 #include <absl/container/flat_hash_map.h>
 
 #include <memory>

@@ -1,12 +1,13 @@
 #pragma once
 
+#include <cstdint>
+// Debian 12's Abseil needs <cstdint>, but does not include it.
 #include <absl/container/flat_hash_map.h>
 #include <absl/functional/any_invocable.h>
 
 #include <array>
 #include <atomic>
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
