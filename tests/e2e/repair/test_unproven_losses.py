@@ -242,7 +242,7 @@ def test_a_database_repair_does_not_hide_a_missing_end(lab, kind, rolls_back):
         member.put(f"early{number}", "." * (PAGE // 3))
     member.stop()
     end = data.used_bytes()
-    member.start().put("late")
+    member.start("--backend-batch-interval=1h").put("late")  # Only the last transaction, at the stop, has this key.
     for each in cluster:
         each.stop()
     (data.path / "member/wal/last-sync").unlink(missing_ok=True)
