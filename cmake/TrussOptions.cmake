@@ -98,7 +98,8 @@ if(TRUSS_SANITIZE)
   if(TRUSS_TEST_OBJECTS)
     # The libraries must call their own instrumented inline functions, not the copies in the tests.
     target_link_options(truss_flags INTERFACE -Wl,-Bsymbolic-functions)
-    # With this macro, Abseil's containers get another layout than the one that the tests were compiled with.
+    # Headers that test this macro must keep the layout that the tests were compiled with. Abseil detects ASan anyway, so a test
+    # that includes its B-tree must be SANITIZED (see truss_test).
     target_compile_options(truss_flags INTERFACE -U__SANITIZE_ADDRESS__)
   endif()
   if(TRUSS_SANITIZE MATCHES "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

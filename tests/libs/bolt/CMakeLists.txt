@@ -4,7 +4,7 @@ function(bolt_test name)
   target_include_directories(tests-${name} PRIVATE ${PROJECT_SOURCE_DIR}/libs/bolt/src)
 endfunction()
 
-bolt_test(bolt
+bolt_test(bolt SANITIZED
   SOURCES
     bucket_test.cc
     checksum_test.cc

@@ -1,5 +1,5 @@
 # This program replaces functions of the C library, so it contains no other tests.
-truss_test(sim_threads
+truss_test(sim_threads SANITIZED
   SOURCES interleaving_test.cc seeded_threads.cc
   LINK common net truss_asio absl::btree absl::flat_hash_map)
 target_include_directories(tests-sim_threads PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)

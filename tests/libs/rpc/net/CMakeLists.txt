@@ -1,6 +1,6 @@
 # The private headers are on the path: sessions and their tables are tested without sockets.
 set(packages absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector)
-truss_test(net
+truss_test(net SANITIZED
   SOURCES
     chain_check_test.cc
     drain_test.cc
@@ -28,12 +28,12 @@ truss_test(net
   LINK net common_testing truss_asio truss_test_support PkgConfig::nghttp2 OpenSSL::SSL ${packages})
 target_include_directories(tests-net PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 
-truss_test(net_allocation
+truss_test(net_allocation SANITIZED
   SOURCES allocation_test.cc ../../../support/heap_count.cc
   LINK net truss_test_support PkgConfig::nghttp2 ${packages})
 target_include_directories(tests-net_allocation PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 
-truss_test(net_server
+truss_test(net_server SANITIZED
   SOURCES
     http_client_end_test.cc
     http_client_test.cc

@@ -1,4 +1,4 @@
-truss_test(mvcc
+truss_test(mvcc SANITIZED
   SOURCES
     artefact_test.cc
     backend_test.cc
@@ -40,13 +40,13 @@ truss_test(mvcc_threads
   LINK lease mvcc schema bolt common test_support
   LABELS threads)
 
-truss_test(mvcc_lease_keys
+truss_test(mvcc_lease_keys SANITIZED
   SOURCES lease_keys_test.cc ../../../support/heap_count.cc
   LINK mvcc schema bolt common test_support)
 target_include_directories(tests-mvcc_lease_keys PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src ${PROJECT_SOURCE_DIR}/libs/store/mvcc/lease)
 target_link_libraries(tests-mvcc_lease_keys PRIVATE absl::btree absl::inlined_vector)
 
-truss_test(mvcc_start_memory
+truss_test(mvcc_start_memory SANITIZED
   SOURCES start_memory_test.cc ../../../support/heap_count.cc
   LINK mvcc schema bolt common common_testing test_support
   LABELS threads)
