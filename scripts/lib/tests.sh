@@ -15,7 +15,7 @@ run_tests() {
   local dir=build/$preset log=build/$preset/Testing/Temporary/LastTest.log
   say "testing preset $preset${TRUSS_SWEEP_ROTATION:+ with TRUSS_SWEEP_ROTATION=$TRUSS_SWEEP_ROTATION}"
   rm -f "$log" # If ctest is killed, the log of an earlier run must not be counted.
-  # ASan's check for stack use after return doubles the time of the tests. An ASAN_OPTIONS in the environment turns it on.
+  # ASan's check for stack use after return slows the tests down. An ASAN_OPTIONS in the environment turns it on.
   ASAN_OPTIONS=${ASAN_OPTIONS-detect_stack_use_after_return=0} TRUSS_ORACLE=$TRUSS_ROOT/build/oracle/root/usr/bin \
     ctest --test-dir "$dir" ${TESTS_WHICH:--LE long} -j$(($(nproc) * 3)) --output-on-failure "$@" 2>&1 |
     tee "$dir/ctest.log" | grep --line-buffered -E "${TESTS_SHOWN:-^ *[0-9]+/[0-9]+ Test|\*\*\*}" || true
