@@ -214,7 +214,7 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
                                            std::optional<server::CompatLevel> built_in) {
   const auto args = read_go_args(words, kind_of);
   if (!args) return usage_error(args.error().message);
-  if (args->help) return Exit{0, member_help(), ""};
+  if (args->help) return Exit{0, args->help_all ? member_help_all() : member_help(), ""};
   Settings settings;
   // ETCD_COMPAT replaces the built-in level, which must then not decide which flags exist.
   const auto implied = variable_value(environment, "ETCD_COMPAT").empty() ? built_in : std::nullopt;

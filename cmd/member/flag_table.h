@@ -50,7 +50,7 @@ struct Flag {
 /// Every flag, group after group.
 std::span<const Flag> all_flags();
 
-/// Flags that --help and the manual show under one heading.
+/// Flags that --help-all and the manual show under one heading.
 struct FlagGroup {
   std::string_view title;
   std::span<const Flag> flags;

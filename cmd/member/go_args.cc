@@ -63,7 +63,8 @@ Result<GoArgs> read_go_args(const std::vector<std::string>& words,
     std::string name(word.substr(0, equals));
     const FlagKind kind = kind_of(name);
     if (kind == FlagKind::kUnknown) {
-      if (name == "help" || name == "h") return out.help = true, out;
+      out.help_all = name == "help-all";
+      if (name == "help" || name == "h" || out.help_all) return out.help = true, out;
       return bad("flag provided but not defined: -" + name);
     }
     std::string value = "true";

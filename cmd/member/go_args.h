@@ -17,6 +17,7 @@ struct GoArgs {
   std::vector<std::pair<std::string, std::string>> flags;  ///< name and value, in order
   std::vector<std::string> rest;                           ///< from the first non-flag on
   bool help = false;                                       ///< -h or -help, not otherwise defined
+  bool help_all = false;                                   ///< -help-all, which also sets `help`
 };
 
 /// What the reader must know of a flag's name.

@@ -104,17 +104,9 @@ constexpr const char* kFiles =
     "feature, the "
     "member reports the reason and exits without changing it.";
 
-/// Together with the title, this text fits a terminal of 24 lines and 80 columns.
-constexpr const char* kHowToStart = R"(
-Start a single member on localhost, or the first of three members:
-  member --data-dir /var/lib/truss
-  member --name m1 --data-dir /var/lib/truss \
-    --listen-client-urls http://10.0.0.1:2379 \
-    --advertise-client-urls http://10.0.0.1:2379 \
-    --listen-peer-urls http://10.0.0.1:2380 \
-    --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster \
-    m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
+constexpr const char* kFirstCluster = R"(member: run a member of an etcd-compatible cluster
 
+OPTIONS
   --name NAME                         this member's name in --initial-cluster
   --data-dir DIR                      directory for the database and the WAL
   --listen-client-urls URLS           where to accept clients
@@ -125,9 +117,37 @@ Start a single member on localhost, or the first of three members:
   --initial-cluster-state STATE       new, or existing to join a cluster
   --initial-cluster-token TOKEN       distinguishes this cluster from others
   --auto-compaction-retention TIME    how much history to keep, such as 1h
+  --listen-metrics-urls URLS          where to serve /metrics, /health and /ui
   --compat VERSION                    the etcd release to match, 3.4 to 3.8
   --config-file FILE                  read all settings from a YAML file
-All flags follow, including those for TLS.
+  --version                           show the version
+
+TLS, FOR https:// URLS (without it, anyone who can connect has all data)
+  --cert-file FILE                    certificate (PEM) for the client URLs
+  --key-file FILE                     private key (PEM) for --cert-file
+  --trusted-ca-file FILE              CA certificates that verify clients
+  --client-cert-auth                  require a certificate from each client
+  --peer-cert-file FILE               certificate (PEM) for the peer URLs
+  --peer-key-file FILE                private key (PEM) for --peer-cert-file
+  --peer-trusted-ca-file FILE         CA certificates that verify other members
+  --peer-client-cert-auth             require a certificate from each member
+
+EXAMPLES
+  Run a single member on localhost:2379:
+    member --data-dir /var/lib/truss
+  Run the first of three members:
+    member --name m1 --data-dir /var/lib/truss \
+      --listen-client-urls http://10.0.0.1:2379 \
+      --advertise-client-urls http://10.0.0.1:2379 \
+      --listen-peer-urls http://10.0.0.1:2380 \
+      --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster \
+      m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
+  Replace etcd, using its data directory:
+    member --data-dir /var/lib/etcd/default
+
+The member accepts etcd's flags and variables, such as ETCD_DATA_DIR for
+--data-dir. For all flags, and for the proxies `member gateway` and
+`member grpc-proxy`, see `member --help-all` or `man member`.
 )";
 
 void add_texts(tool::Command& root) {
@@ -180,14 +200,17 @@ tool::Command description() {
     root.heading(std::string(group.title));
     for (const Flag& flag : group.flags) root.add(option(flag));
   }
+  root.add(option({"help-all", FlagType::kBool, "", FlagUse::kHonoured,
+                   "Print all flags and exit. --help prints only those of a first cluster."}));
   add_proxy(root, gateway_command());
   add_proxy(root, grpc_proxy_command());
   return root;
 }
 
-std::string member_help() {
-  std::string text = tool::help_text(description());
-  return text.insert(text.find('\n') + 1, kHowToStart);
+std::string member_help() { return kFirstCluster; }
+
+std::string member_help_all() {
+  return tool::help_text(description(), "", {}, tool::HelpDetail::kAll);
 }
 
 std::string proxy_help(const ProxyCommand& proxy) {

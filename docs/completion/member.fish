@@ -175,6 +175,7 @@ complete -c member -l proxy-write-timeout -x -d 'Write timeout, in milliseconds,
 complete -c member -l proxy-read-timeout -x -d 'Read timeout, in milliseconds, of etcd\'s v2 proxy. (etcd 3.4 to 3.5) (no effect)'
 complete -c member -l config-file -r -F -d 'YAML configuration file in etcd\'s format. If set, all other flags and ETCD_ variables are ignored, and one that restricts access stops the start unless the file repeats it. By default, no file is read.'
 complete -c member -l version -d 'Print the version and exit.'
+complete -c member -l help-all -d 'Print all flags and exit. --help prints only those of a first cluster.'
 complete -c member -n '__fish_seen_subcommand_from gateway' -a start -d 'forward TCP connections to the members of a cluster'
 complete -c member -n '__fish_seen_subcommand_from start' -l listen-addr -x -d 'Address (HOST:PORT) on which to listen for clients. Anyone who can connect to it can reach the cluster.'
 complete -c member -n '__fish_seen_subcommand_from start' -l endpoints -x -d 'Comma-separated client endpoints of the members to forward to.'

@@ -25,12 +25,12 @@ grep -E '(^|[ `])(snapctl|boltctl) ' "$prefix"/share/man/man1/* && fail "a man p
 python3 "$(dirname "$0")/check_manual.py" "$prefix/share/doc/truss" || fail "the manual is incomplete"
 [ -s "$prefix/share/doc/truss/docs/guides/alerts.md" ] || fail "the page to which the alerts link is not installed"
 protoc -I "$prefix/include" -o /dev/null truss/proto/{rpc,lock,election}.proto || fail "the .proto files are incomplete"
-# bash offers every flag that --help names
+# bash offers every flag that --help-all names
 # shellcheck disable=SC1091
 source "$prefix/share/bash-completion/completions/member"
 COMP_WORDS=(member --) COMP_CWORD=1 COMPREPLY=()
 _member
-diff <("$prefix/bin/member" --help | grep -oE '^  --[a-z0-9-]+' | tr -d ' ' | sort -u) \
+diff <("$prefix/bin/member" --help-all | grep -oE '^  --[a-z0-9-]+' | tr -d ' ' | sort -u) \
   <(printf '%s\n' "${COMPREPLY[@]}" | grep -vx -- --help | sort) || fail "bash completes other flags"
 COMP_WORDS=(member --compat "") COMP_CWORD=2 COMPREPLY=()
 _member

@@ -89,7 +89,7 @@ is_known() {
     [[ $word != -* ]] || break # The words after the first flag are flags and their values.
     names+=("$word")
   done
-  help=$(typed "${names[*]} --help$([ "${names[0]}" = member ] || echo -all)" 2>&1) || return 1
+  help=$(typed "${names[*]} --help-all" 2>&1) || return 1
   # The help for a subcommand's earlier name begins with its current name.
   [[ $help == *"${names[*]}"* || (${#names[@]} == 2 && $help =~ ^${names[0]}\ [a-z-]+:) ]] || return 1
   for word; do [[ $word != -* || $help == *"$word"* ]] || return 1; done

@@ -6,7 +6,7 @@
 
 namespace truss::member {
 
-// The flag table. Each function returns the flags under one heading of --help.
+// The flag table. Each function returns the flags under one heading of --help-all.
 std::span<const Flag> member_flags();
 std::span<const Flag> clustering_flags();
 std::span<const Flag> tls_flags();

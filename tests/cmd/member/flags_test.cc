@@ -137,26 +137,31 @@ TEST_CASE("flags: what etcd ends with 2, and what with 1") {
   }
 }
 
-TEST_CASE("flags: --help and --version") {
+TEST_CASE("flags: --help fits two screens, and lists only flags that exist") {
   const Exit help = exit_of({"--help"});
   CHECK(help.code == 0);
-  CHECK(help.out.find("EXAMPLES") != std::string::npos);
-  const std::string first_screen = help.out.substr(0, help.out.find("\nUSAGE"));
-  CHECK(std::ranges::count(first_screen, '\n') <= 24);
-  CHECK(first_screen.find("\n  member --data-dir") != std::string::npos);
-  int first_flags = 0;
-  std::istringstream lines(first_screen);
+  CHECK(std::ranges::count(help.out, '\n') < 2 * 24);
+  CHECK(help.out.contains("\nEXAMPLES\n"));
+  CHECK(help.out.contains("member --help-all"));
+  int listed = 0;
+  std::istringstream lines(help.out);
   for (std::string line; std::getline(lines, line);) {
     CHECK_MESSAGE(line.size() <= 80, line);
     if (!line.starts_with("  --")) continue;
-    ++first_flags;
+    ++listed;
     CHECK_MESSAGE(find_flag(line.substr(4, line.find(' ', 4) - 4)) != nullptr, line);
   }
-  CHECK(first_flags == 12);
-  for (const Flag& flag : all_flags()) {
-    CHECK(help.out.find("\n  --" + std::string(flag.name), first_screen.size()) !=
-          std::string::npos);
-  }
+  CHECK(listed == 22);
+}
+
+TEST_CASE("flags: --help-all lists every flag") {
+  const Exit help = exit_of({"--help-all"});
+  CHECK(help.code == 0);
+  CHECK(help.out.contains("\nEXAMPLES\n"));
+  for (const Flag& flag : all_flags()) CHECK(help.out.contains("\n  --" + std::string(flag.name)));
+}
+
+TEST_CASE("flags: --version") {
   const Exit version = exit_of({"--version", "--compat", "3.4"});
   CHECK(version.code == 0);
   CHECK(version.out.starts_with("etcd Version: 3.4.45\nGit SHA: "));

@@ -17,6 +17,7 @@ std::string read_words(const std::vector<std::string>& words) {
   const auto args = read_go_args(words, kind_of);
   if (!args) return args.error().message;
   std::string out = args->help ? "help;" : "";
+  if (args->help_all) out += "all;";
   for (const auto& [name, value] : args->flags) out += name + "=" + value + ";";
   for (const auto& word : args->rest) out += "|" + word;
   return out;
@@ -37,6 +38,8 @@ TEST_CASE("go args: dashes, values, booleans") {
       {{"-s=a=b"}, "s=a=b;"},
       {{"-h"}, "help;"},
       {{"-b", "--help"}, "help;b=true;"},
+      {{"--help-all"}, "help;all;"},
+      {{"-s", "--help-all"}, "s=--help-all;"},
       {{"-x"}, "flag provided but not defined: -x"},
       {{"--x=1"}, "flag provided but not defined: -x"},
       {{"-s"}, "flag needs an argument: -s"},
