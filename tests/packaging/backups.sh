@@ -10,7 +10,7 @@ root=$TRUSS_SOURCE/build/clean-root
 trap 'halt 2>/dev/null; rm -rf "$WORK"' EXIT
 
 typed() { inside env EDITOR=true bash -ec "cd /root; editor() { test -f \"\$1\"; }; $1"; }
-# page NAME [LINES]: prints the block NAME of continuous-backup.md, point-in-time-restore.md or backup-to-s3.md.
+# page NAME [LINES]: prints the block NAME of continuous-backup.md or point-in-time-restore.md.
 # '10m ago' becomes `moment`, a time at which the key had the right value.
 page() {
   local guide

@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import resource
 import shutil
 import threading
@@ -14,12 +15,23 @@ import pytest
 from e2e.manual.pages import block
 from e2e.proxy.proxies import start_proxy
 from e2e.security import http2, protobuf
-from harness import TRUSS, GatewayError, Transient, b64, run, wait_for
+from harness import TRUSS, GatewayError, Transient, b64, run, wait_for, walctl
 from harness.certificates import ClientTls
 from harness.faults import SmallDisk
 from harness.transcripts import Call
 
 DROPPED = "truss_audit_log_dropped_lines_total"
+# This jq program selects the lines that may have deleted the key $k. It decodes the escaped keys, and compares their bytes.
+DELETIONS = r"""
+def hex: reduce (ascii_downcase | explode[]) as $digit (0; 16 * . + $digit % 87 % 48);
+def utf8: @uri | split("%") | (.[0] | explode[]), (.[1:][] | (.[:2] | hex), (.[2:] | explode[]));
+def bytes: [scan("\\\\(?:x..|u.{4}|U.{8}|.)|[^\\\\]+") |
+  if .[:1] != "\\" then utf8 elif length == 4 then .[2:] | hex elif length > 4 then [.[2:] | hex] | implode | utf8
+  else {a: 7, b: 8, t: 9, n: 10, v: 11, f: 12, r: 13}[.[1:]] // explode[1] end];
+($k | bytes) as $key |
+def covers: .key == $k or (.range_end and (.key // "" | bytes) <= $key and (.range_end | bytes | . == [0] or $key < .));
+select(.revision and ((.truncated and .keys == null) or
+  any((.keys[]? | select(.op == "delete" and .deleted != 0)), .unlisted_deletions; covers)))"""
 
 
 def audited(lab, level, *flags, directory=None, **options):
@@ -35,6 +47,10 @@ def lines(directory, pattern="*.log"):
 
 def follow(name, directory, **env):
     return [json.loads(line) for line in run("bash", "-o", "pipefail", "-c", block(name).text, cwd=directory, env=env).lines]
+
+
+def deletions_of(key, directory):
+    return [json.loads(line) for line in run("jq", "-c", "--arg", "k", key, DELETIONS, *sorted(directory.glob("*.log"))).lines]
 
 
 def reported_revisions(log, newest):
@@ -61,19 +77,21 @@ def test_the_guide_finds_who_deleted_a_key_with_certificates_and_no_users(lab):
     member.stop()
 
     for key, operation in ("/named", "DeleteRange"), ("/range/a", "DeleteRange"), ("/zzz", "DeleteRange"), ("/revoked", "LeaseRevoke"):
-        (line,) = follow("audit-who-deleted", directory, KEY=key)
+        revision = re.findall(r"revision (\d+)", walctl("history", member.data, key).out)[-1]
+        (line,) = follow("audit-who-deleted", directory, REV=revision)
+        assert [line] == deletions_of(key, directory)
         assert (line["operation"], line["certificate"], line["result"]) == (operation, "client", "OK")
         assert line["address"].startswith("127.0.0.1:") and line["user_agent"].startswith("grpc-go")
-    assert len(follow("audit-who-deleted", directory, KEY=r'/odd\"\\\t')) == 1
-    (line,) = follow("audit-who-deleted", directory, KEY="/expired")
+    assert len(deletions_of(r'/odd\"\\\t', directory)) == 1
+    (line,) = deletions_of("/expired", directory)
     assert (line["event"], line["lease"]) == ("lease_expiry", expiring)
     assert [line["certificate"] for line in lines(directory) if line.get("operation") == "LeaseGrant" and line["lease"] == expiring] == ["client"]
-    assert not follow("audit-who-deleted", directory, KEY="/never") and not follow("audit-missing", directory)
+    assert not deletions_of("/never", directory) and not follow("audit-missing", directory)
     assert "Range" not in [line.get("operation") for line in lines(directory)]
     assert [lines(directory)[end]["reason"] for end in (0, -1)] == ["start", "stop"]
 
 
-def test_the_guide_compares_keys_as_bytes_and_finds_unlisted_deletions(lab):
+def test_the_logged_keys_decode_to_their_bytes_and_cover_unlisted_deletions(lab):
     member, directory = audited(lab, "writes")
     keys = {r"\x01": b"\x01", r"a\t": b"a\t", "a!": b"a!", r"a\"": b'a"', r"a\\x00": b"a\\x00", "az": b"az", r"a\x80": b"a\x80",
             "aéz": "aéz".encode(), r"a\u202e": "a\u202e".encode(), "a😀": "a😀".encode(), r"a\xff": b"a\xff", "b" * 5000: b"b" * 5000}
@@ -89,8 +107,8 @@ def test_the_guide_compares_keys_as_bytes_and_finds_unlisted_deletions(lab):
     member.call("lease/revoke", ID=lease)
     member.stop()
     for text, key in keys.items():
-        assert [line["revision"] for line in follow("audit-who-deleted", directory, KEY=text)] == deletions[key], text
-    assert [line["operation"] for line in follow("audit-who-deleted", directory, KEY=leased[-1])] == ["DeleteRange", "LeaseRevoke"]
+        assert [line["revision"] for line in deletions_of(text, directory)] == deletions[key], text
+    assert [line["operation"] for line in deletions_of(leased[-1], directory)] == ["DeleteRange", "LeaseRevoke"]
 
 
 @pytest.mark.asan

@@ -102,9 +102,9 @@ class TestEvaluation(Scenario):
 
     def test_a_voter_is_replaced_and_goes_back(self):
         self.check_cluster()
-        assert self.m3.follow("evaluate-replace").endswith("/member\n")
+        assert self.m3.follow("tarball-take-over", "migrate-which").endswith("/member\n")
         self.check_cluster()
         self.request("put written by-truss", endpoints="https://10.0.0.3:2379")
-        assert self.m3.follow("evaluate-back", "migrate-which").endswith("/etcd\n")
+        assert self.m3.follow("tarball-give-back", "migrate-which").endswith("/etcd\n")
         self.check_cluster()
         assert self.request("get written --print-value-only", endpoints="https://10.0.0.3:2379") == "by-truss\n"

@@ -33,6 +33,10 @@ class TestOperation(Scenario):
         self.m1.follow("log-warnings", "troubleshoot-log", "troubleshoot-status")
         assert "No client is noisy" in self.m1.follow("troubleshoot-top", lines=0)
 
+    def test_move_the_leader(self):
+        self.m1.follow("troubleshoot-move-leader")
+        assert self.members[1].shell("etcdctl endpoint status").split(", ")[4] == "true"
+
     def test_windows_line_endings_are_removed(self):
         settings = self.m1.shell("cat /etc/truss/member.conf")
         self.m1.shell(r"sed -i 's/$/\r/; 1s/^/\xEF\xBB\xBF/' /etc/truss/member.conf")
@@ -45,6 +49,10 @@ class TestOperation(Scenario):
         self.m1.follow("space-top")
         self.m1.shell("etcdctl del large")
         assert self.m1.follow("compact", "defrag", "alarm-disarm").endswith("OK\n")
+
+    def test_compact_with_several_endpoints(self):
+        self.application.profile = "export ETCDCTL_ENDPOINTS=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379"
+        self.application.follow("compact")
 
     def test_raise_the_level(self):
         self.m1.follow("upgrade-version")
@@ -65,9 +73,8 @@ class TestOperation(Scenario):
 
 @pytest.mark.long
 def test_measurements_of_full_length(lab):
-    """Follows the steps of hardware.md and tuning.md that measure for a long time."""
+    """Follows the step of tuning.md that measures for a long time."""
     members = machines(lab, 1, 2, 3)
     start_cluster(members)
-    for name in "hardware-doctor", "tuning-measure":
-        output = members[0].follow(name)
-        assert "--election-timeout" in output and not re.search("exit code [^1]", output)
+    output = members[0].follow("tuning-measure")
+    assert "--election-timeout" in output and not re.search("exit code [^1]", output)

@@ -1,4 +1,4 @@
-"""Each test fails without one rule of the memory limit. docs/internals/memory.md names the rules."""
+"""Each test fails without one rule of the memory limit. README.md names the rules."""
 import asyncio
 import contextlib
 
