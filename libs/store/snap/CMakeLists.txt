@@ -4,6 +4,7 @@ truss_library(snap
     src/image.cc
     src/snap_file.cc
     src/snapshotter.cc
+    src/state_file.cc
     src/v2_store_read.cc
     src/v2_store_write.cc
   PUBLIC common raft cluster
