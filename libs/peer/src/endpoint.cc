@@ -10,6 +10,8 @@
 #include "truss/common/forks.h"
 #include "truss/common/url.h"
 #include "truss/net/tls_renewal.h"
+#include "truss/peer/default_member.h"
+#include "truss/peer/endpoint_owner.h"
 #include "truss/peer/text.h"
 #include "truss/peer/transport.h"
 
@@ -18,20 +20,6 @@ namespace {
 
 /// The largest snapshot, and space for its metadata.
 constexpr std::uint64_t kMaxSnapshotMessageBytes = 257u << 20;
-
-Result<> check_node_address(raft::NodeId id, const std::string& url, bool tls) {
-  const auto invalid = [&](const char* why) {
-    return fail(Code::kInvalidArgument,
-                "peer " + std::to_string(id.value()) + " at \"" + url + "\": " + why);
-  };
-  const UrlParts parts = split_url(url);
-  if (id == raft::kNoNode) return invalid("the ID must not be 0");
-  if (!parts.is_http() || !parts.is_host_and_port())
-    return invalid("the URL must be http://HOST:PORT or https://HOST:PORT");
-  if (parts.is_tls() == tls) return {};
-  return invalid(tls ? "this node uses TLS; use an https:// URL"
-                     : "an https:// URL needs TLS options; set EndpointOptions::tls");
-}
 
 Result<net::TlsProvider> load_endpoint_tls(FileSystem& files, net::TlsOptions tls, Logger& logger) {
   if (tls.cert_file.empty() || tls.key_file.empty()) {
@@ -49,11 +37,72 @@ Result<net::TlsProvider> load_endpoint_tls(FileSystem& files, net::TlsOptions tl
   };
 }
 
+/// The name of the extension request that NodeQueries sends.
+constexpr const char* kDescribeRequest = "node";
+
+/// Passes the transport's questions and received snapshot files to the owner of an endpoint.
+class OwnedMember final : public DefaultMember {
+ public:
+  OwnedMember(EndpointOwner& owner, RaftInbox& inbox) : owner_(owner), inbox_(inbox) {}
+
+  bool is_removed(raft::NodeId id) const override { return owner_.is_removed(id); }
+  void call_extension(cluster::ExtensionRequest request, cluster::ExtensionReply done) override {
+    done(request.name == kDescribeRequest ? Result<std::string>(owner_.describe()) : no_data());
+  }
+  Result<std::unique_ptr<snap::DbReceiver>> receive_db(std::optional<std::uint64_t> size) override {
+    return owner_.receive_file(size);
+  }
+  void receive_snapshot(raft::Message message, std::string, Done<void> done) override {
+    Result<> checked = owner_.check_file(message.snapshot);
+    if (checked) inbox_.receive(std::move(message));
+    done(std::move(checked));
+  }
+
+ private:
+  EndpointOwner& owner_;
+  RaftInbox& inbox_;
+};
+
 }  // namespace
+
+Result<> check_node_address(raft::NodeId id, const std::string& url, bool tls) {
+  const auto invalid = [&](const char* why) {
+    return fail(Code::kInvalidArgument,
+                "peer " + std::to_string(id.value()) + " at \"" + url + "\": " + why);
+  };
+  const UrlParts parts = split_url(url);
+  if (id == raft::kNoNode) return invalid("the ID must not be 0");
+  if (!parts.is_http() || !parts.is_host_and_port())
+    return invalid("the URL must be http://HOST:PORT or https://HOST:PORT");
+  if (parts.is_tls() == tls) return {};
+  return invalid(tls ? "this node uses TLS; use an https:// URL"
+                     : "an https:// URL needs TLS options; set the option tls");
+}
+
+Result<std::unique_ptr<NodeQueries>> NodeQueries::open(FileSystem& files, Runtime& runtime,
+                                                       Logger& logger,
+                                                       const std::optional<net::TlsOptions>& tls) {
+  net::TlsProvider provider;
+  if (tls) {
+    TRUSS_ASSIGN(provider, load_endpoint_tls(files, *tls, logger));
+  }
+  auto self = std::make_unique<NodeQueries>();
+  TRUSS_ASSIGN(self->thread_, net::IoThread::start("peer-queries", runtime.clock()));
+  self->queries_.emplace(*self->thread_, runtime, std::move(provider));
+  return self;
+}
+
+void NodeQueries::describe(const std::string& url, Duration timeout,
+                           Queries::Callback<std::string> done) {
+  queries_->call_extension(url, {ClusterId(), kDescribeRequest, {}}, timeout, std::move(done));
+}
 
 struct Endpoint::Impl {
   Impl(Clock& clock, Logger& output, const EndpointOptions& options)
-      : self(options.id), tls(options.tls.has_value()), logger(output, clock) {}
+      : self(options.id),
+        tls(options.tls.has_value()),
+        owner(options.owner),
+        logger(output, clock) {}
 
   /// The transport reaches an unknown node only after that node has connected, and never sends it a
   /// snapshot.
@@ -68,14 +117,16 @@ struct Endpoint::Impl {
     }
   }
 
-  const pid_t owner = ::getpid();
+  const pid_t process = ::getpid();
   const raft::NodeId self;
   const bool tls;
+  EndpointOwner* const owner;
   LimitedLogger logger;
   std::atomic<bool> started{false};
   std::mutex peers_mutex;
   std::set<raft::NodeId> peers;
   std::shared_ptr<RaftInbox> inbox;
+  std::optional<OwnedMember> member;
   std::unique_ptr<net::IoThread> thread;
   std::unique_ptr<net::IoThread> snapshot_thread;
   std::optional<Transport> transport;
@@ -87,6 +138,8 @@ Result<std::unique_ptr<Endpoint>> Endpoint::open(FileSystem& files, Runtime& run
   TRUSS_TRY(check_node_address(options.id, options.url, options.tls.has_value()));
   Options transport{.max_snapshot_envelope_bytes = kMaxSnapshotMessageBytes,
                     .peer_urls = {options.url}};
+  if (options.owner)
+    transport.resume_snapshot = [&of = *options.owner] { return of.resume_file(); };
   auto impl = std::make_unique<Impl>(runtime.clock(), logger, options);
   if (options.tls) {
     TRUSS_ASSIGN(transport.tls, load_endpoint_tls(files, *options.tls, impl->logger));
@@ -109,7 +162,7 @@ Result<std::unique_ptr<Endpoint>> Endpoint::open(FileSystem& files, Runtime& run
 Endpoint::Endpoint(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Endpoint::~Endpoint() {
-  if (is_fork_of(impl_->owner)) {
+  if (is_fork_of(impl_->process)) {
     abandon(std::move(impl_));
     return;
   }
@@ -122,8 +175,10 @@ Result<> Endpoint::start(Executor& executor, raft::RawNode& node, std::function<
   if (impl_->started.exchange(true)) {
     return fail(Code::kFailedPrecondition, "peer endpoint: start() may be called only once");
   }
-  impl_->inbox =
-      std::make_shared<RaftInbox>(impl_->self, executor, impl_->logger, node, std::move(on_input));
+  impl_->inbox = std::make_shared<RaftInbox>(impl_->self, executor, impl_->logger, node,
+                                             impl_->owner, std::move(on_input));
+  if (impl_->owner)
+    impl_->transport->answer_by(impl_->member.emplace(*impl_->owner, *impl_->inbox));
   impl_->transport->start(*impl_->inbox);
   impl_->server->start();
   return {};
@@ -153,6 +208,10 @@ void Endpoint::send(std::vector<raft::Message> messages) {
   }
   std::erase_if(messages, is_snapshot);
   impl_->transport->send(std::move(messages));
+}
+
+void Endpoint::send_snapshot(raft::Message message, std::unique_ptr<SnapshotSource> file) {
+  impl_->transport->send_snapshot(std::move(message), std::move(file));
 }
 
 }  // namespace truss::peer

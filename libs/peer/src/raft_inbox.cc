@@ -58,6 +58,12 @@ void RaftInbox::report_snapshot(raft::NodeId peer, bool delivered) {
   schedule();
 }
 
+void RaftInbox::removed() {
+  const std::lock_guard lock(mutex_);
+  batch_.removed = true;
+  schedule();
+}
+
 void RaftInbox::close() {
   const std::lock_guard lock(delivery_);
   node_ = nullptr;
@@ -79,9 +85,11 @@ void RaftInbox::step(raft::Message message) {
   // This is how the transport reports that it has rejected the stream of an unknown node.
   if (type == raft::MessageType::kHeartbeat && message.term == raft::Term()) {
     return logger_.warn(
-        "an unknown node has connected; call add_peer() if it is a member, or stop it",
+        owner_ ? "an unknown node has connected; call add_member() if it should join, or stop it"
+               : "an unknown node has connected; call add_peer() if it is a member, or stop it",
         {{"remote-peer-id", id_text(from)}});
   }
+  if (owner_ != nullptr && !owner_->admit(message)) return;
   if (contradicts_committed_entry(*node_, message)) {
     logger_.error(
         "the leader's log contradicts a committed entry, so this node has bootstrapped another "
@@ -99,7 +107,11 @@ void RaftInbox::deliver() {
   Batch batch = take();
   const std::lock_guard lock(delivery_);
   if (node_ == nullptr) return;
-  for (const auto& [peer, delivered] : batch.snapshots) node_->report_snapshot(peer, delivered);
+  for (const auto& [peer, delivered] : batch.snapshots) {
+    node_->report_snapshot(peer, delivered);
+    if (owner_ != nullptr) owner_->on_snapshot_sent(peer, delivered);
+  }
+  if (batch.removed && owner_ != nullptr) owner_->on_removed();
   if (batch.dropped > 0) {
     logger_.warn("dropped raft messages because the executor is too slow",
                  {{"messages", batch.dropped}});

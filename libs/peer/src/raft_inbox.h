@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "truss/common/executor.h"
+#include "truss/peer/endpoint_owner.h"
 #include "truss/peer/types.h"
 #include "truss/raft/raw_node.h"
 
@@ -17,12 +18,13 @@ namespace truss::peer {
 /// application's code therefore never runs on the network thread. Thread: any.
 class RaftInbox final : public TransportSink, public std::enable_shared_from_this<RaftInbox> {
  public:
-  /// `logger` must bound its rate.
+  /// `logger` must bound its rate. `owner` may be null.
   RaftInbox(raft::NodeId self, Executor& executor, Logger& logger, raft::RawNode& node,
-            std::function<void()> on_input)
+            EndpointOwner* owner, std::function<void()> on_input)
       : self_(self),
         executor_(executor),
         logger_(logger),
+        owner_(owner),
         on_input_(std::move(on_input)),
         node_(&node) {}
 
@@ -30,7 +32,7 @@ class RaftInbox final : public TransportSink, public std::enable_shared_from_thi
   void report_unreachable(raft::NodeId peer) override;
   void report_down(raft::NodeId peer) override;
   void report_snapshot(raft::NodeId peer, bool delivered) override;
-  void removed() override {}  // Only etcd members report removals.
+  void removed() override;
   /// Ends the deliveries, and waits for one that runs on another thread.
   void close();
 
@@ -42,6 +44,7 @@ class RaftInbox final : public TransportSink, public std::enable_shared_from_thi
     std::set<raft::NodeId> down;
     std::map<raft::NodeId, bool> snapshots;  ///< whether each was delivered
     std::uint64_t dropped = 0;
+    bool removed = false;
     bool scheduled = false;
   };
 
@@ -54,6 +57,7 @@ class RaftInbox final : public TransportSink, public std::enable_shared_from_thi
   const raft::NodeId self_;
   Executor& executor_;
   Logger& logger_;
+  EndpointOwner* const owner_;
   const std::function<void()> on_input_;
   std::mutex mutex_;  ///< guards `batch_`
   Batch batch_;

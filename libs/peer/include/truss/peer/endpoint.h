@@ -14,7 +14,13 @@
 #include "truss/net/tls.h"
 #include "truss/raft/raw_node.h"
 
+namespace truss::cluster {
+class SnapshotSource;
+}
+
 namespace truss::peer {
+
+class EndpointOwner;
 
 struct EndpointOptions {
   raft::NodeId id{};             ///< this node; required
@@ -27,10 +33,12 @@ struct EndpointOptions {
   /// a certificate of that CA. Otherwise, any process that can connect can change the raft log.
   /// With a PosixFileSystem, each new connection uses the current contents of the files.
   std::optional<net::TlsOptions> tls{};
+  /// Internal: see endpoint_owner.h. The owner must outlive the endpoint.
+  EndpointOwner* owner = nullptr;
 };
 
 /// Connects a raft node to its peers. It has the peer port, a network thread, and the transport of
-/// a Truss member. See docs/guides/replicated-service.md.
+/// a Truss member. See docs/guides/drive-raft.md.
 ///
 /// Thread: any. Every method, and the destructor, may be called from the callback.
 class Endpoint {
@@ -63,6 +71,8 @@ class Endpoint {
   /// Queues messages, including snapshots of up to 256 MiB, and never blocks. A message that cannot
   /// be delivered is dropped, which raft tolerates. The reason is logged at a bounded rate.
   void send(std::vector<raft::Message> messages);
+  /// Internal: streams a snapshot message and its file to an endpoint that has an owner.
+  void send_snapshot(raft::Message message, std::unique_ptr<cluster::SnapshotSource> file);
 
  private:
   struct Impl;
