@@ -21,6 +21,10 @@ foreach(name raft wal bolt client)
 endforeach()
 
 if(TARGET truss::peer)  # truss::peer needs RapidJSON and the client's dependencies.
+  add_executable(example-job-queue job_queue.cc)
+  target_link_libraries(example-job-queue PRIVATE truss::replica)
+  add_executable(example-key-value key_value.cc)
+  target_link_libraries(example-key-value PRIVATE truss::replica truss::bolt)
   add_executable(example-counter counter.cc)
   target_link_libraries(example-counter PRIVATE truss::replica truss::peer)
   add_executable(example-durable-counter durable_counter.cc)

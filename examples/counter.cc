@@ -1,4 +1,4 @@
-// A counter that three processes replicate. docs/guides/replicated-service.md explains it.
+// A counter that three processes replicate. docs/guides/drive-raft.md explains it.
 // Usage: example-counter [--new] ID DIRECTORY URL1 URL2 URL3
 // Pass --new only at the first start of each process. Without it, an empty directory is an error.
 // Each line of the standard input is a request, `add` or `get`, with an optional label after it.

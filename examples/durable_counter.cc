@@ -1,5 +1,5 @@
 // The service of counter.cc, with its state in bolt and with membership changes.
-// docs/guides/replicated-service.md explains it.
+// docs/guides/drive-raft.md explains it.
 // Usage: example-durable-counter [--new|--join] ID DIRECTORY URL1 URL2 ...
 // The URLs are those of the nodes 1, 2 and so on. At its first start, an initial member needs
 // --new, and a later one --join. The requests are `add`, `get`, `join ID URL` and `remove ID`.

@@ -25,7 +25,7 @@ if(TRUSS_SANITIZE)
   list(APPEND TRUSS_PROCESS_LABELS long)
 endif()
 
-# The programs that the end-to-end tests run. The tests that are marked tsan run only two of them.
+# The programs that the end-to-end tests run. The tests that are marked tsan run only some of them.
 add_custom_target(e2e-programs)
 if(TRUSS_SANITIZE MATCHES "thread")
   add_dependencies(e2e-programs member peerbench)

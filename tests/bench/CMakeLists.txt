@@ -15,6 +15,6 @@ add_executable(truss_make_db make_db.cc)
 target_link_libraries(truss_make_db PRIVATE truss_bolt truss_schema truss_common truss_flags)
 
 add_executable(truss_replica_bench replica/service.cc)
-target_link_libraries(truss_replica_bench PRIVATE truss_replica truss_peer truss_bolt truss_flags)
+target_link_libraries(truss_replica_bench PRIVATE truss_replica truss_bolt truss_flags)
 
 add_dependencies(benches truss_replica_bench truss_bench truss_make_db)

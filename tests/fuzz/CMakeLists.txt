@@ -50,6 +50,6 @@ endfunction()
 add_custom_target(fuzz-targets)
 file(WRITE ${CMAKE_BINARY_DIR}/fuzz-targets "")
 
-foreach(folder IN ITEMS api archive bolt boltctl common display member mvcc net peer peertool raft schema server snap snapctl top wal waltool)
+foreach(folder IN ITEMS api archive bolt boltctl common display member mvcc net peer peertool raft replica schema server snap snapctl top wal waltool)
   add_subdirectory(${folder})
 endforeach()

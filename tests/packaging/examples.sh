@@ -30,6 +30,12 @@ check_counter() {
   grep ' kills, ' "$WORK/check.out"
 }
 
+# check_node WHAT DIR
+check_node() {
+  check "$1: the examples of Node run" says "3 passed" \
+    env TRUSS_EXAMPLES="$2" "$TRUSS_SOURCE/scripts/e2e" "$TRUSS_SOURCE/tests/e2e/libraries/test_node_examples.py"
+}
+
 # check_out COMMIT: the files get the current time, so that the build sees them as changed.
 check_out() { rm -rf "$project" && git -C "$TRUSS_SOURCE" archive "$1" examples | tar -xmC "$WORK"; }
 
@@ -39,10 +45,12 @@ start_server member "$WORK/data" || exit 1
 cp -r "$TRUSS_SOURCE/examples" "$project"
 check "Truss is installed" cmake --install "$1" --prefix "$WORK/prefix"
 check_examples installed "$WORK/installed" -DCMAKE_PREFIX_PATH="$WORK/prefix"
+check_node installed "$WORK/installed"
 check_counter installed "$WORK/installed" memory
 
 from_git=("$WORK/fetched" -DTRUSS_GIT="file://$TRUSS_SOURCE" -DTRUSS_TAG="$(git -C "$TRUSS_SOURCE" rev-parse HEAD)")
 check_examples fetched "${from_git[@]}"
+check_node fetched "$WORK/fetched"
 check_counter fetched "$WORK/fetched" bolt
 check "the history has the baseline" check_out "$baseline"
 check_examples baseline "${from_git[@]}"

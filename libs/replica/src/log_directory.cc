@@ -1,5 +1,6 @@
 #include "log_directory.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -19,9 +20,19 @@ bool is_shortage(const Error& error) {
 
 }  // namespace
 
-Result<> LogDirectory::open(const Options& options) {
-  const wal::Identity identity{options.raft.id, options.cluster_id};
-  TRUSS_TRY(wal::has_wal(files_, dir_) ? recover(identity, options) : create(identity, options));
+Result<> LogDirectory::open(const Options& options, ByteView metadata, const SnapshotCheck& check) {
+  Options unrecorded = options;
+  unrecorded.wal.sync_record = false;  // The record starts once the directory has been accepted.
+  if (wal::has_wal(files_, dir_)) {
+    std::string rejection;
+    TRUSS_ASSIGN(const raft::Snapshot snapshot, load_snapshot(check, rejection));
+    Result<> recovered = recover(unrecorded, metadata, snapshot);
+    if (!recovered && recovered.error().code == Code::kCorruption && !rejection.empty())
+      return lost(rejection);
+    TRUSS_TRY(std::move(recovered));
+  } else {
+    TRUSS_TRY(create(unrecorded, metadata));
+  }
   wal_->record_syncs();
   return {};
 }
@@ -32,7 +43,7 @@ Unexpected LogDirectory::lost(const std::string& what) const {
       dir_ + ": " + what + "; put the files back, or replace this node with one that has a new ID");
 }
 
-Result<> LogDirectory::create(const wal::Identity& identity, const Options& options) {
+Result<> LogDirectory::create(const Options& options, ByteView metadata) {
   const auto snapshots = snapshots_.list();
   if (!snapshots && snapshots.error().code != Code::kNotFound) return Unexpected(snapshots.error());
   const bool has_run = (snapshots && !snapshots->empty()) || wal::read_sync_record(files_, dir_) ||
@@ -44,33 +55,48 @@ Result<> LogDirectory::create(const wal::Identity& identity, const Options& opti
                     ": the directory has no raft log; set create_if_missing only if this node has "
                     "never run, and otherwise replace the node with one that has a new ID");
   }
-  TRUSS_ASSIGN(
-      wal_, wal::Wal::create(files_, process_, dir_, wal::encode_identity(identity), options.wal));
+  TRUSS_ASSIGN(wal_, wal::Wal::create(files_, process_, dir_, metadata, options.wal));
   return {};
 }
 
-Result<raft::Snapshot> LogDirectory::load_snapshot() {
+Result<raft::Snapshot> LogDirectory::load_snapshot(const SnapshotCheck& check,
+                                                   std::string& rejection) {
   TRUSS_ASSIGN(const auto records, wal::valid_snapshots(files_, dir_));
   std::vector<raft::SnapshotMark> marks;
   for (const wal::SnapshotRecord& record : records) marks.push_back(record.mark);
-  return snapshots_.load_recorded(std::move(marks));
+  for (;;) {
+    TRUSS_ASSIGN(raft::Snapshot snapshot, snapshots_.load_recorded(marks));
+    const Result<> usable = check && !snapshot.empty() ? check(snapshot) : Result<>();
+    if (usable) return snapshot;
+    if (usable.error().code != Code::kCorruption) return Unexpected(usable.error());
+    logger_.warn("cannot start from a snapshot", {{"error", usable.error().message}});
+    if (rejection.empty()) rejection = usable.error().message;
+    std::erase_if(marks, [&](const auto& mark) { return mark.index >= snapshot.metadata.index; });
+  }
 }
 
-Result<> LogDirectory::recover(const wal::Identity& identity, const Options& options) {
-  TRUSS_ASSIGN(const raft::Snapshot snapshot, load_snapshot());
+Result<> LogDirectory::check_owner(ByteView stored, ByteView expected) const {
+  if (stored == expected) return {};
+  TRUSS_ASSIGN(const wal::Identity owner, wal::decode_identity(stored));
+  if (owner == wal::decode_identity(expected)) {
+    return fail(Code::kFailedPrecondition,
+                dir_ + ": the directory belongs to a replica::Node; open it with Node::open()");
+  }
+  return fail(Code::kFailedPrecondition, dir_ + ": the directory belongs to node " +
+                                             std::to_string(owner.node_id.value()) +
+                                             " of cluster " + std::to_string(owner.cluster_id) +
+                                             "; check the IDs and the path");
+}
+
+Result<> LogDirectory::recover(const Options& options, ByteView metadata,
+                               const raft::Snapshot& snapshot) {
   const raft::SnapshotMark from{snapshot.metadata.index, snapshot.metadata.term};
   auto opened = wal::open_and_read(files_, process_, dir_, from, options.wal);
   if (!opened && opened.error().code == Code::kNotFound)
     return lost("no intact .snap file matches the start of the WAL");
   if (!opened) return Unexpected(opened.error());
   wal::ReadResult& log = opened->contents;
-  TRUSS_ASSIGN(const wal::Identity stored, wal::decode_identity(log.metadata));
-  if (stored != identity) {
-    return fail(Code::kFailedPrecondition, dir_ + ": the directory belongs to node " +
-                                               std::to_string(stored.node_id.value()) +
-                                               " of cluster " + std::to_string(stored.cluster_id) +
-                                               "; check the IDs and the path");
-  }
+  TRUSS_TRY(check_owner(log.metadata, metadata));
   // A crash has interrupted the first write, so the node bootstraps again.
   if (log.hard_state.empty() && !options.members.empty()) log.entries.clear();
   const bool raised = wal::commit_applied(log, options.raft.applied);
@@ -80,9 +106,9 @@ Result<> LogDirectory::recover(const wal::Identity& identity, const Options& opt
   }
   wal_ = std::move(opened->wal);
   if (raised) wal_->append(log.hard_state, {});
-  if (!snapshot.empty()) TRUSS_CHECK(storage_.apply_snapshot(snapshot).has_value());
-  storage_.adopt(log.entries);
-  storage_.set_hard_state(log.hard_state);
+  if (!snapshot.empty()) entries_.replace(snapshot);
+  entries_.memory().adopt(log.entries);
+  entries_.memory().set_hard_state(log.hard_state);
   return {};
 }
 
@@ -90,11 +116,26 @@ Result<> LogDirectory::save(const raft::Ready& ready) {
   if (!ready.snapshot.empty()) TRUSS_TRY(save_snapshot(ready.snapshot));
   wal_->save(ready.hard_state.value_or(raft::HardState()), ready.entries);
   if (!ready.snapshot.empty()) {
-    purge();
-    TRUSS_CHECK(storage_.apply_snapshot(ready.snapshot).has_value());
+    purge(ready.snapshot.metadata.index);
+    entries_.replace(ready.snapshot);
   }
-  storage_.append(ready.entries);
-  if (ready.hard_state) storage_.set_hard_state(*ready.hard_state);
+  entries_.memory().append(ready.entries);
+  if (ready.hard_state) entries_.memory().set_hard_state(*ready.hard_state);
+  return {};
+}
+
+void LogDirectory::sync_commit_index() {
+  if (wal_->dirty()) wal_->sync();
+}
+
+void LogDirectory::close() {
+  if (wal_) std::exchange(wal_, nullptr)->close();
+}
+
+Result<> LogDirectory::add_snapshot(const raft::Snapshot& snapshot, raft::Index keep_after) {
+  TRUSS_TRY(save_snapshot(snapshot));
+  purge(keep_after);
+  entries_.set_snapshot(snapshot);
   return {};
 }
 
@@ -104,14 +145,12 @@ Result<> LogDirectory::compact(const raft::Snapshot& snapshot, const Options& op
                                               ": the snapshot exceeds the limit of 256 MiB, so the "
                                               "log grows and no node can join; shrink the state");
   }
-  TRUSS_TRY(save_snapshot(snapshot));
-  purge();
   const raft::SnapshotMetadata& meta = snapshot.metadata;
-  TRUSS_CHECK(storage_.create_snapshot(meta.index, meta.conf_state, snapshot.data).has_value());
-  if (meta.index - storage_.first_index() >= options.catch_up_entries) {
-    TRUSS_CHECK(storage_.compact(meta.index - options.catch_up_entries).has_value());
+  TRUSS_TRY(add_snapshot(snapshot, meta.index));
+  if (meta.index - entries_.memory().first_index() >= options.catch_up_entries) {
+    TRUSS_CHECK(entries_.memory().compact(meta.index - options.catch_up_entries).has_value());
   }
-  storage_.shed(meta.index, options.catch_up_bytes);
+  entries_.memory().shed(meta.index, options.catch_up_bytes);
   return {};
 }
 
@@ -127,12 +166,13 @@ Result<> LogDirectory::save_snapshot(const raft::Snapshot& snapshot) {
   return {};
 }
 
-/// Runs when a new snapshot is durable, and `storage_` still has the previous one.
-void LogDirectory::purge() {
-  const raft::Index oldest_needed = storage_.snapshot()->metadata.index;
+/// Runs when a new snapshot is durable, and `entries_` still has the previous one.
+void LogDirectory::purge(raft::Index keep_after) {
+  const raft::Index previous = snapshot().metadata.index;
+  const raft::Index oldest_needed = std::min(previous, keep_after);
   wal_->release_to(oldest_needed);
   auto removed = wal::purge(files_, dir_, {.max_wals = 1, .older_root = oldest_needed});
-  if (removed) removed = snapshots_.purge(1, oldest_needed);
+  if (removed) removed = snapshots_.purge(2, previous);
   if (!removed) logger_.warn("failed to purge old files", {{"error", removed.error().message}});
 }
 

@@ -28,6 +28,8 @@ class SnapshotSchedule {
     last_bytes_ = bytes;
     since_ = {};
   }
+  /// Notes the size of a snapshot that was written in the background, after its note_attempt().
+  void note_size(std::uint64_t bytes) { last_bytes_ = bytes; }
 
   /// Returns the number of consecutive attempts that have failed.
   std::uint64_t failures() const { return failures_; }

@@ -69,3 +69,22 @@ TEST_CASE("a counter loses no increment in power failures, partitions and snapsh
   CHECK(snapshots > 30);
   CHECK(reads > 30);
 }
+
+TEST_CASE("a membership change that has been applied survives a power failure") {
+  SimCounters cluster(1);
+  REQUIRE(cluster.run(40));
+  SimCounter& sole = cluster.nodes[0];
+  // The power fails before the snapshot that follows the change.
+  sole.disk.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    if (op.kind != testing::OpKind::kCreate || !op.path.ends_with(".snap")) return std::nullopt;
+    return testing::SimFault::error(ENOSPC);
+  });
+  const raft::ConfChange change{0, raft::ConfChangeType::kAddLearnerNode, raft::NodeId(2), {}};
+  REQUIRE(sole.replica->node().propose_conf_change(change).has_value());
+  REQUIRE(sole.replica->process(sole));
+  REQUIRE(sole.replica->node().conf_state().learners.size() == 1);
+  sole.replica.reset();
+  sole.disk.crash(cluster.world.random, testing::CrashStyle::kLoseAll);
+  REQUIRE(sole.start());
+  CHECK(sole.replica->node().conf_state().learners.size() == 1);
+}

@@ -6,6 +6,7 @@
 #include "truss/apply/log_request.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
+#include "truss/snap/state_file.h"
 #include "truss/wal/maintenance.h"
 #include "truss/waltool/evidence.h"
 
@@ -41,6 +42,17 @@ bool has_entries_of_application(FileSystem& fs, const std::string& dir) {
   return 2 * of_etcd < sampled;
 }
 
+/// Verifies a `.snap` file, and the state file that the snapshot of a replica::Node needs.
+Result<> verify_replica_snapshot(FileSystem& fs, const std::string& dir, raft::SnapshotMark mark) {
+  TRUSS_ASSIGN(const raft::Snapshot snapshot, snap::read_snap_file(fs, dir, mark));
+  const auto header = snap::decode_state_header(snapshot.data.view());
+  if (!header || header->durable) return {};
+  Result<> intact = snap::verify_state_file(fs, dir, mark.index);
+  if (intact || intact.error().code != Code::kNotFound) return intact;
+  TRUSS_TRY(snap::read_snap_file(fs, dir, mark));  // A running node may have purged both files.
+  return fail(Code::kCorruption, snap::state_file_path(dir, mark.index) + " is missing");
+}
+
 /// Makes the checks of LogDirectory::recover() in libs/replica, with the same readers.
 Result<> rehearse_replica_open(FileSystem& fs, const std::string& dir,
                                const std::vector<raft::SnapshotMark>& intact_snaps) {
@@ -74,7 +86,7 @@ Result<ReplicaStart> forecast_replica(FileSystem& fs, const std::string& dir) {
   TRUSS_ASSIGN(const auto listed, snap::Snapshotter(fs, logger, dir).list());
   ReplicaStart out;
   for (const raft::SnapshotMark& mark : listed) {
-    if (const auto snapshot = snap::read_snap_file(fs, dir, mark)) {
+    if (const auto snapshot = verify_replica_snapshot(fs, dir, mark)) {
       out.intact_snaps.push_back(mark);
     } else if (snapshot.error().code == Code::kCorruption) {
       out.corrupt_snaps.push_back(snapshot.error().message);

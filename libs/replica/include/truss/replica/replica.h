@@ -60,7 +60,7 @@ struct Options {
 };
 
 /// A raft node that stores its log and snapshots in a directory, and recovers from them.
-/// See docs/guides/replicated-service.md. Thread: one at a time, which may block on the disk.
+/// See docs/guides/drive-raft.md. Thread: one at a time, which may block on the disk.
 class Replica {
  public:
   /// Recovers the node from `dir`, or creates it there if `create_if_missing` is set. The parent of

@@ -1,0 +1,161 @@
+#include "node/policy.h"
+
+#include <algorithm>
+
+#include "truss/wal/sync_record.h"
+
+namespace truss::replica {
+namespace {
+
+MemberRecord* record_of(Membership& membership, raft::NodeId id) {
+  const auto found = std::ranges::find(membership.members, id, &MemberRecord::id);
+  return found == membership.members.end() ? nullptr : &*found;
+}
+
+Result<> plan_addition(Membership& next, const MemberRecord& added) {
+  const auto conflict = [&](const std::string& why) {
+    return fail(Code::kAlreadyExists, "cannot add " + node_name(added.id) + ": " + why);
+  };
+  if (next.was_removed(added.id)) return conflict("it was removed; choose a new ID");
+  if (MemberRecord* known = record_of(next, added.id)) {
+    if (known->url != added.url)
+      return conflict("it is a member at " + known->url + "; choose a new ID");
+    if (added.learner && !known->learner)
+      return conflict("it is a voter, and cannot become a learner");
+    known->joining = known->learner && !added.learner;
+    return {};
+  }
+  if (const auto other = std::ranges::find(next.members, added.url, &MemberRecord::url);
+      other != next.members.end()) {
+    return conflict(node_name(other->id) + " has the URL " + added.url +
+                    "; remove that node first");
+  }
+  if (next.members.size() == kMaxMembers) {
+    return fail(Code::kFailedPrecondition, "cannot add " + node_name(added.id) +
+                                               ": a cluster can have at most " +
+                                               std::to_string(kMaxMembers) + " members");
+  }
+  next.members.push_back({added.id, added.url, true, !added.learner, 0});
+  std::ranges::sort(next.members, {}, &MemberRecord::id);
+  return {};
+}
+
+/// A leader that removed itself could stop before the others learn that the change is committed.
+Result<> plan_removal(Membership& next, raft::NodeId id, raft::NodeId leader) {
+  const std::string failure = "cannot remove " + node_name(id) + ": ";
+  if (next.was_removed(id)) return {};
+  if (next.find(id) == nullptr) return fail(Code::kNotFound, failure + "it is not a member");
+  if (next.conf_state().voters == std::vector{id})
+    return fail(Code::kFailedPrecondition, failure + "it is the only voter");
+  if (id == leader)
+    return fail(Code::kUnavailable, failure + "it has just become the leader; try again");
+  next.remove(id);
+  return {};
+}
+
+Result<> plan_own_change(Membership& next, const ChangeRequest& request) {
+  TRUSS_TRY(check_own_record(next, request.member.id, request.member.incarnation));
+  MemberRecord* member = record_of(next, request.member.id);
+  if (member == nullptr)
+    return fail(Code::kNotFound, node_name(request.member.id) + " is not a member");
+  member->incarnation = request.member.incarnation;
+  if (request.kind == ChangeRequest::Kind::kPromote && member->joining)
+    member->learner = member->joining = false;
+  return {};
+}
+
+}  // namespace
+
+std::string node_name(raft::NodeId id) { return "node " + std::to_string(id.value()); }
+
+Result<Membership> plan_change(const Membership& current, const ChangeRequest& request,
+                               raft::NodeId leader) {
+  using enum ChangeRequest::Kind;
+  const raft::NodeId id = request.member.id;
+  Membership next = current;
+  if (id == raft::kNoNode || raft::is_storage_thread(id))
+    return fail(Code::kInvalidArgument,
+                "the ID of " + node_name(id) + " is reserved; choose another one");
+  if (request.kind == kAdd) {
+    TRUSS_TRY(plan_addition(next, request.member));
+  } else if (request.kind == kRemove) {
+    TRUSS_TRY(plan_removal(next, id, leader));
+  } else if (request.kind == kStart || request.kind == kPromote) {
+    TRUSS_TRY(plan_own_change(next, request));
+  } else {
+    return fail(Code::kUnimplemented, "the leader does not know this kind of membership change");
+  }
+  return next;
+}
+
+Result<> check_quorum_after(const Membership& planned, const ChangeRequest& request,
+                            const std::vector<raft::NodeId>& responsive) {
+  const bool lacks_learner = request.kind == ChangeRequest::Kind::kPromote &&
+                             !std::ranges::contains(responsive, request.member.id);
+  if (planned.is_quorum(responsive) && !lacks_learner) return {};
+  std::string missing;
+  for (const raft::NodeId id : planned.conf_state().voters) {
+    if (!std::ranges::contains(responsive, id))
+      missing += (missing.empty() ? "" : ", ") + node_name(id);
+  }
+  return fail(Code::kFailedPrecondition,
+              "the change to " + node_name(request.member.id) +
+                  " would lose the quorum; first restart or remove the voters that are down or "
+                  "lagging: " +
+                  missing);
+}
+
+Error removal_of(raft::NodeId id) {
+  return {Code::kNotFound, node_name(id) +
+                               " was removed from its cluster; to use the machine again, join with "
+                               "a new ID and an empty directory"};
+}
+
+Result<> check_own_record(const Membership& membership, raft::NodeId id,
+                          std::uint64_t incarnation) {
+  if (membership.was_removed(id)) return Unexpected(removal_of(id));
+  const MemberRecord* member = membership.find(id);
+  if (member == nullptr || member->incarnation == 0 || member->incarnation == incarnation)
+    return {};
+  return fail(Code::kCorruption,
+              node_name(id) +
+                  " has already run in another directory, so this one lacks its votes and entries; "
+                  "remove the node, and join with a new ID");
+}
+
+Result<> check_reset(const Description& self, const std::vector<Description>& peers) {
+  const auto refuse = [&](const std::string& why) {
+    return fail(Code::kFailedPrecondition,
+                "cannot reset the members of " + node_name(self.id) + ": " + why);
+  };
+  std::vector<raft::NodeId> running;
+  for (const Description& peer : peers) {
+    if (peer.membership.cluster_id == self.membership.cluster_id) {
+      running.push_back(peer.id);
+    } else if (peer.membership.origin_id == self.membership.origin_id &&
+               peer.membership.was_removed(self.id)) {
+      return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
+    }
+  }
+  if (running.empty()) return {};
+  running.push_back(self.id);
+  if (self.membership.is_quorum(running))
+    return refuse(
+        "enough members are running for a quorum; start this node, and remove the lost ones");
+  for (const Description& peer : peers) {
+    if (std::ranges::contains(running, peer.id) && wal::is_behind(self.last_entry, peer.last_entry))
+      return refuse(node_name(peer.id) + " has a newer log; reset that node instead");
+  }
+  return {};
+}
+
+Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id) {
+  std::erase_if(current.members, [&](const MemberRecord& member) { return member.id == self.id; });
+  std::erase(current.removed, self.id);
+  while (!current.members.empty()) current.remove(current.members.front().id);
+  current.members = {self};
+  current.cluster_id = cluster_id;
+  return current;
+}
+
+}  // namespace truss::replica

@@ -1,0 +1,92 @@
+#include "node/submissions.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace truss::replica {
+namespace {
+
+constexpr std::size_t kProposalBatchBytes = 1 << 20;
+constexpr std::size_t kMaxReadBatches = 64;
+
+std::uint64_t weight_of_batch(const std::vector<SharedBytes>& batch) {
+  std::uint64_t bytes = 64;
+  for (const SharedBytes& data : batch) bytes += data.size() + 32;
+  return bytes;
+}
+
+}  // namespace
+
+void Submissions::propose(raft::RawNode& raft) {
+  propose_forwarded(raft);
+  Calls::Taken batch = node_.proposals.take(kProposalBatchBytes);
+  if (batch.numbers.empty()) return;
+  if (!raft.propose(batch.requests))
+    return node_.proposals.mark(batch.numbers, Calls::Stage::kQueued);
+  if (node_.proposals.has_queued()) node_.wake();
+}
+
+void Submissions::propose_forwarded(raft::RawNode& raft) {
+  while (!forwarded_.empty()) {
+    std::vector<SharedBytes> copy = forwarded_.front();
+    if (!raft.propose(copy)) return;
+    forwarded_bytes_ -= weight_of_batch(forwarded_.front());
+    forwarded_.pop_front();
+  }
+}
+
+bool Submissions::reject_proposals(const Error& why) {
+  for (const Calls::Number number : node_.proposals.take(Calls::kMaxBytes).numbers)
+    node_.proposals.finish(number, Unexpected(why));
+  forwarded_bytes_ = 0;
+  return !std::exchange(forwarded_, {}).empty();
+}
+
+void Submissions::hold_forwarded(const raft::Message& message) {
+  std::vector<SharedBytes> batch;
+  for (const raft::Entry& entry : message.entries) {
+    if (entry.type == raft::EntryType::kNormal && decode_proposal(entry.data.view()))
+      batch.push_back(entry.data);
+  }
+  if (batch.empty() || forwarded_bytes_ > 2 * Calls::kMaxBytes) return;
+  forwarded_bytes_ += weight_of_batch(batch);
+  forwarded_.push_back(std::move(batch));
+}
+
+void Submissions::read(raft::RawNode& raft) {
+  if (reads_.size() >= kMaxReadBatches) return;
+  Calls::Taken batch = node_.reads.take(0);
+  if (batch.numbers.empty()) return;
+  std::string context = std::to_string(node_.run) + "-" + std::to_string(++read_batches_);
+  raft.read_index(SharedBytes::copy(context));
+  reads_.emplace(std::move(context), ReadBatch{std::move(batch.numbers), node_.ticks});
+}
+
+void Submissions::repeat_reads(raft::RawNode& raft) {
+  const auto is_waiting = [this](Calls::Number number) { return node_.reads.contains(number); };
+  std::erase_if(reads_, [&](const auto& read) {
+    return std::ranges::none_of(read.second.calls, is_waiting);
+  });
+  for (auto& [context, batch] : reads_) {
+    if (node_.ticks - batch.asked_at < kElectionTicks / 2) continue;
+    batch.asked_at = node_.ticks;
+    raft.read_index(SharedBytes::copy(context));
+  }
+}
+
+std::vector<Calls::Number> Submissions::confirm_reads(ByteView context) {
+  const auto found = reads_.find(context);
+  if (found == reads_.end()) return {};
+  std::vector<Calls::Number> calls = std::move(reads_.extract(found).mapped().calls);
+  node_.reads.mark(calls, Calls::Stage::kAccepted);
+  if (node_.reads.has_queued()) node_.wake();
+  return calls;
+}
+
+void Submissions::forget_leader() {
+  forwarded_.clear();
+  forwarded_bytes_ = 0;
+  reads_.clear();
+}
+
+}  // namespace truss::replica

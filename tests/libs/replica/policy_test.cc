@@ -1,0 +1,99 @@
+#include "node/policy.h"
+
+#include <doctest/doctest.h>
+
+#include "node/repeated_acks.h"
+
+namespace truss::replica {
+namespace {
+
+using enum ChangeRequest::Kind;
+
+raft::NodeId node_id(std::uint64_t id) { return raft::NodeId(id); }
+
+/// Has the voters 1, 2 and 3, the joining learner 4, and the removed node 5.
+Membership planned_cluster() {
+  return {.cluster_id = 7,
+          .origin_id = 7,
+          .members = {{node_id(1), "a", false, false, 11},
+                      {node_id(2), "b", false, false, 12},
+                      {node_id(3), "c"},
+                      {node_id(4), "d", true, true, 14}},
+          .removed = {node_id(5)}};
+}
+
+Result<Membership> plan(ChangeRequest::Kind kind, const MemberRecord& member) {
+  return plan_change(planned_cluster(), {kind, member}, node_id(1));
+}
+
+}  // namespace
+
+TEST_CASE("a voter is added as a learner, and only a joining learner is promoted") {
+  CHECK((*plan(kAdd, {node_id(6), "f"})->find(node_id(6)) ==
+         MemberRecord{node_id(6), "f", true, true}));
+  CHECK(plan(kPromote, {.id = node_id(4), .incarnation = 14})->is_voter(node_id(4)));
+  const Membership kept = *plan(kAdd, {node_id(4), "d", true});
+  CHECK(!plan_change(kept, {kPromote, {.id = node_id(4), .incarnation = 14}}, node_id(1))
+             ->is_voter(node_id(4)));
+}
+
+TEST_CASE("a change that has been made succeeds again") {
+  CHECK((plan(kAdd, {node_id(2), "b"}) == planned_cluster()));
+  CHECK((plan(kRemove, {node_id(5)}) == planned_cluster()));
+}
+
+TEST_CASE("an ID or a URL has only one use") {
+  for (const MemberRecord& member : std::vector<MemberRecord>{
+           {node_id(5), "e"}, {node_id(2), "x"}, {node_id(6), "b"}, {node_id(2), "b", true}})
+    CHECK(plan(kAdd, member).error().code == Code::kAlreadyExists);
+  CHECK(plan(kRemove, {node_id(9)}).error().code == Code::kNotFound);
+  CHECK(plan(kStart, {.id = node_id(2), .incarnation = 99}).error().code == Code::kCorruption);
+  CHECK(plan(kStart, {.id = node_id(3), .incarnation = 99})->find(node_id(3))->incarnation == 99);
+}
+
+TEST_CASE("a change needs a responsive majority of the new voters") {
+  const auto allows = [](const ChangeRequest& request, const std::vector<raft::NodeId>& ids) {
+    return check_quorum_after(*plan(request.kind, request.member), request, ids).has_value();
+  };
+  const ChangeRequest promotion{kPromote, {.id = node_id(4), .incarnation = 14}};
+  CHECK(allows(promotion, {node_id(1), node_id(2), node_id(4)}));
+  CHECK(!allows(promotion, {node_id(1), node_id(4)}));
+  CHECK(!allows(promotion, {node_id(1), node_id(2), node_id(3)}));
+  CHECK(allows({kRemove, {node_id(3)}}, {node_id(1), node_id(2)}));
+  CHECK(!allows({kRemove, {node_id(2)}}, {node_id(1), node_id(2), node_id(4)}));
+}
+
+TEST_CASE("a reset is refused while a quorum runs or a peer has a newer log") {
+  const auto at = [](std::uint64_t id, std::uint64_t index) {
+    return Description{node_id(id), planned_cluster(), {raft::Index(index), raft::Term(2)}};
+  };
+  CHECK(check_reset(at(1, 10), {}));
+  CHECK(check_reset(at(1, 10), {at(4, 10)}));
+  CHECK(!check_reset(at(1, 10), {at(4, 11)}));
+  CHECK(!check_reset(at(1, 10), {at(2, 9)}));
+  Description stranger = at(2, 99);
+  stranger.membership.cluster_id = stranger.membership.origin_id = 8;
+  CHECK(check_reset(at(1, 10), {stranger}));
+}
+
+TEST_CASE("an acknowledgement is repeated unless it only responds to a new commit index") {
+  RepeatedAcks acks;
+  raft::Message ack;
+  ack.type = raft::MessageType::kAppResp;
+  ack.index = raft::Index(5);
+  CHECK(!acks.is_redundant(ack, raft::Index(4)));
+  CHECK(acks.is_redundant(ack, raft::Index(5)));
+  CHECK(!acks.is_redundant(ack, raft::Index(5)));
+  ack.index = raft::Index(6);
+  CHECK(!acks.is_redundant(ack, raft::Index(6)));
+}
+
+TEST_CASE("a reset of a learner makes it a voter before it removes the others") {
+  const Membership reset = plan_reset(planned_cluster(), {node_id(4), "d"}, 9);
+  const auto steps = steps_between(planned_cluster().conf_state(), reset);
+  REQUIRE(steps.size() == 4);
+  CHECK(steps[0].type == raft::ConfChangeType::kAddNode);
+  CHECK(reset.removed.size() == 4);
+}
+
+}  // namespace truss::replica
