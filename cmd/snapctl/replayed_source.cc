@@ -72,17 +72,18 @@ Unexpected ReplayedSource::incomplete(Code code, const std::string& reason, cons
 }
 
 Result<> ReplayedSource::check_complete(const waltool::WalTail& tail) const {
+  const waltool::DataDir& dir = tail.evidence.paths;
   if (!tail.plan.problem.empty()) {
     std::vector<std::string> fsck = {"walctl", "fsck", name_};
-    if (tail.dir.has_separate_wal()) fsck.insert(fsck.end(), {"--wal-dir", tail.dir.wal});
-    return incomplete(Code::kCorruption, tail.plan.problem, tail.dir.db, tool::suggest(fsck));
+    if (dir.has_separate_wal()) fsck.insert(fsck.end(), {"--wal-dir", dir.wal});
+    return incomplete(Code::kCorruption, tail.plan.problem, dir.db, tool::suggest(fsck));
   }
   for (const raft::Index index : tail.evidence.received_dbs) {
     if (index <= tail.plan.last) continue;
     return incomplete(Code::kFailedPrecondition,
                       "a newer database from the leader has not been installed yet",
-                      join_path(tail.dir.snap, snap::snap_db_file_name(index)) +
-                          " or, for the older state, " + tail.dir.db);
+                      join_path(dir.snap, snap::snap_db_file_name(index)) +
+                          " or, for the older state, " + dir.db);
   }
   return {};
 }
@@ -105,7 +106,7 @@ Result<> ReplayedSource::copy_to_scratch(const ArchiveOptions& place) {
 snaptool::Replay ReplayedSource::replay() const {
   if (!tail_ || copy_ || tail_->plan.entries() == 0) return nullptr;
   return [this](FileSystem& files, const std::string& copy) {
-    return waltool::apply_tail(session_.files, *tail_, files, copy);
+    return waltool::apply_entries(files, copy, tail_->entries(session_.files));
   };
 }
 
@@ -119,7 +120,7 @@ Result<> ReplayedSource::check_last_commit() const {
 
 FileSystem& ReplayedSource::files() const { return copy_ ? *copy_ : session_.files; }
 
-const std::string& ReplayedSource::path() const { return tail_ ? tail_->dir.db : name_; }
+const std::string& ReplayedSource::path() const { return tail_ ? tail_->evidence.paths.db : name_; }
 
 Result<snaptool::DbFile> ReplayedSource::open() const {
   return copy_ ? snaptool::DbFile::open(copy_, path())

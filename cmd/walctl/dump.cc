@@ -131,7 +131,7 @@ Result<int> dump_raw(Session& session, const DumpOptions& options, tool::Console
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   session.report_lock_holder(where, console);
   TRUSS_ASSIGN(auto names, waltool::segments_of(session.files, where.wal));
-  while (names.size() > 1 && names[1].first_index.value() <= first) names.erase(names.begin());
+  names = waltool::segments_from(std::move(names), raft::Index(first));
   RecordOutput output(session.format(), console.out);
   const auto add = [&](const waltool::ScannedRecord& r) {
     output.add({names[r.segment].file_name(), r.offset, wal::type_name(r.record.type),

@@ -162,7 +162,7 @@ Error with_forecast(Session& session, Error error) {
   const auto evidence = waltool::Directory(session.files, own).read(waltool::Depth::kSnapDir);
   // A member bootstraps on the empty database that a failed first start has left.
   if (!evidence || (evidence->db && evidence->db->meta.consistent_index == 0)) return error;
-  if (const auto member = waltool::forecast_member(session.files, own, *evidence))
+  if (const auto member = waltool::forecast_member(session.files, *evidence))
     error.message += "\n" + waltool::member_start_text(*member);
   return error;
 }
@@ -184,7 +184,7 @@ Result<int> fsck(Session& session, const std::string& dir, tool::Console& consol
   out.also("before37", judgement.before_3_7).also("releases", release_table(evidence));
   if (!judgement.before_3_7.empty()) out.verbatim("\n").prose(judgement.before_3_7);
   if (!judgement.repair.members.empty()) out.section("", release_table(evidence), "\n");
-  if (const auto member = waltool::describe_start(where, evidence, judgement))
+  if (const auto member = waltool::describe_start(evidence, judgement))
     out.section("member", start_record(*member), "\n");
   out.section("repair", repair_record(evidence, judgement.repair)).next(advice.next);
   console.out << out.render(session.format());

@@ -29,13 +29,8 @@ constexpr auto kPollInterval = std::chrono::milliseconds(10);
 
 /// True if the touched range and the keys with the prefix (or the one key) have one in common.
 bool meets(const Touch& touch, ByteView key, bool exact) {
-  const bool one = touch.range_end.empty();
-  if (exact) {
-    if (one) return touch.key == key;
-    return touch.key <= key && (touch.range_end == ByteView("\0", 1) || key < touch.range_end);
-  }
-  if (one || touch.key >= key) return touch.key.starts_with(key);
-  return touch.range_end == ByteView("\0", 1) || touch.range_end > key;
+  return waltool::is_in_range(key, touch.key, touch.range_end) ||
+         (!exact && touch.key.starts_with(key));
 }
 
 struct LogOptions {
@@ -214,7 +209,7 @@ Result<int> history(Session& session, const LogOptions& options, tool::Console& 
   TRUSS_ASSIGN(const auto events,
                waltool::key_history(
                    session.files, where, options.key, touches,
-                   [&](std::uint64_t done) { progress->update(done); }, &search.coverage()));
+                   [&](std::uint64_t done) { progress->update(done); }, search.coverage()));
   progress.reset();
   EntryOutput output(session.format(), console.out, requests, {.effects = true});
   KeyEffects effects(requests, options.key);

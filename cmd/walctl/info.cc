@@ -22,13 +22,6 @@ using waltool::Evidence;
 /// A terminal of this width has room for every column of the table of segments.
 constexpr std::size_t kWideColumns = 100;
 
-raft::Term last_term(const Evidence& e) {
-  const auto* last = e.entries.find(e.entries.last());
-  if (last != nullptr && last->term != raft::Term()) return last->term;
-  const auto mark = std::ranges::find(e.marks, e.entries.last(), &raft::SnapshotMark::index);
-  return mark != e.marks.end() ? mark->term : raft::Term();
-}
-
 tool::Cell text_if_any(const std::string& text) {
   return known_if(!text.empty(), tool::printable(text));
 }
@@ -50,13 +43,13 @@ Record summary(const Evidence& e) {
   add_known("member", "memberId", e.identity ? cluster::id_text(e.identity->node_id.value()) : "");
   add_known("cluster", "clusterId", e.identity ? cluster::id_text(e.identity->cluster_id) : "");
   add_hard_state(out, e);
+  const raft::Term last_term = e.term_of(e.entries.last());
   const bool has_entries = !e.entries.runs().empty();
   std::uint64_t bytes = 0;
   for (const waltool::SegmentFacts& segment : e.segments) bytes += segment.file_bytes;
   out.add("first entry", "firstIndex", known_if(has_entries, e.entries.first().value()))
       .add("last entry", "lastIndex", known_if(has_entries, e.entries.last().value()))
-      .add("last entry's term", "lastTerm",
-           known_if(last_term(e) != raft::Term(), last_term(e).value()))
+      .add("last entry's term", "lastTerm", known_if(last_term != raft::Term(), last_term.value()))
       .add("entry records", "entryRecords", e.entry_records)
       .add("entry bytes", "entryBytes", e.entry_bytes)
       .add("segment bytes", "segmentBytes", bytes)

@@ -35,23 +35,20 @@ struct Repairer {
     return session.read(options.dir, waltool::Depth::kStart, console);
   }
 
-  Result<std::string> discard(const datadir::DataDir& where, const Evidence& evidence,
-                              Judgement& judgement) {
-    return waltool::plan_discard(session.files, where, evidence, !options.v2_phase.empty(),
-                                 judgement);
+  Result<std::string> discard(const Evidence& evidence, Judgement& judgement) {
+    return waltool::plan_discard(session.files, evidence, !options.v2_phase.empty(), judgement);
   }
 
   /// With --discard-lost, accepts a loss that the repair cannot record, and describes it.
-  Result<std::string> accept_end_loss(const datadir::DataDir& where, const Evidence& evidence,
-                                      Judgement& judgement) {
+  Result<std::string> accept_end_loss(const Evidence& evidence, Judgement& judgement) {
     if (!options.discard_lost || judgement.repair.end_loss != waltool::EndLoss::kUnrecorded)
       return std::string();
-    return discard(where, evidence, judgement);
+    return discard(evidence, judgement);
   }
 
   /// Makes the checks that precede any change, so that a dry run makes them too.
-  Result<> check(const datadir::DataDir& where, const Evidence& evidence,
-                 const Judgement& judgement) {
+  Result<> check(const Evidence& evidence, const Judgement& judgement) {
+    const datadir::DataDir& where = evidence.paths;
     const waltool::RepairPlan& plan = judgement.repair;
     if (plan.kind == RepairKind::kNone) return {};
     TRUSS_TRY(session.check_stopped(where));
@@ -59,36 +56,32 @@ struct Repairer {
     // The member's own repair refuses to delete v2 keys, and a trim keeps them.
     const bool rebuilds = plan.kind == RepairKind::kRebuild || plan.then_repairs_wal;
     if (rebuilds && options.v2_phase.empty())
-      TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.base.index));
-    return waltool::check_repair(where, evidence, judgement);
+      TRUSS_TRY(waltool::check_no_v2_keys(session.files, evidence, plan.base.index));
+    return waltool::check_repair(evidence, judgement);
   }
 
-  Result<> apply(const datadir::DataDir& where, const Evidence& evidence,
-                 const Judgement& judgement) {
-    const auto& env = session.environment;
-    const auto done = waltool::repair(session.files, env.names, env.process, where, evidence,
-                                      judgement, {discards, !options.v2_phase.empty()});
-    if (!done) return Unexpected(session.with_holder(done.error(), where));
+  Result<> apply(const Evidence& evidence, const Judgement& judgement) {
+    const auto done = waltool::repair(session.services(), evidence, judgement,
+                                      {discards, !options.v2_phase.empty()});
+    if (!done) return Unexpected(session.with_holder(done.error(), evidence.paths));
     append(*done);
     return {};
   }
 
   /// A rollback, or the member's repair, can leave a directory that only Truss opens. The files are
   /// then judged and repaired once more.
-  Result<> carry_out(const datadir::DataDir& where, const Evidence& evidence,
-                     const Judgement& judgement) {
+  Result<> carry_out(const Evidence& evidence, const Judgement& judgement) {
     const tool::InterruptGuard guard;
-    TRUSS_TRY(apply(where, evidence, judgement));
+    TRUSS_TRY(apply(evidence, judgement));
     if (judgement.repair.kind != RepairKind::kRecover && !judgement.repair.then_repairs_wal)
       return {};
     TRUSS_ASSIGN(auto now, read());
     TRUSS_ASSIGN(const Evidence repaired, now.evidence_for_edit());
     Judgement rest = waltool::judge(repaired);
-    TRUSS_ASSIGN(const std::string loss,
-                 discards ? discard(now.paths(), repaired, rest) : std::string());
+    TRUSS_ASSIGN(const std::string loss, discards ? discard(repaired, rest) : std::string());
     if (!loss.empty()) warn(console, {loss});
-    TRUSS_TRY(check(now.paths(), repaired, rest));
-    return rest.repair.kind == RepairKind::kNone ? Result<>() : apply(now.paths(), repaired, rest);
+    TRUSS_TRY(check(repaired, rest));
+    return rest.repair.kind == RepairKind::kNone ? Result<>() : apply(repaired, rest);
   }
 
   void print(waltool::Verdict verdict, bool done, const waltool::Advice& advice) {
@@ -107,14 +100,15 @@ struct Repairer {
   }
 
   /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
-  Result<int> from_backup(const datadir::DataDir& where, const Evidence& damaged) {
+  Result<int> from_backup(const Evidence& damaged) {
+    const datadir::DataDir& where = damaged.paths;
     TRUSS_TRY(session.check_stopped(where));
-    TRUSS_ASSIGN(auto plan, waltool::plan_backup_repair(session.files, where, damaged,
+    TRUSS_ASSIGN(auto plan, waltool::plan_backup_repair(session.files, damaged,
                                                         waltool::judge(damaged), options.backup));
     TRUSS_ASSIGN(Steps losses, waltool::check_backup_losses(plan, options.discard_lost));
-    TRUSS_ASSIGN(const std::string end, accept_end_loss(where, plan.evidence, plan.judgement));
+    TRUSS_ASSIGN(const std::string end, accept_end_loss(plan.evidence, plan.judgement));
     if (!end.empty()) losses.push_back(end);
-    TRUSS_TRY(check(where, plan.evidence, plan.judgement));
+    TRUSS_TRY(check(plan.evidence, plan.judgement));
     if (options.dry_run) TRUSS_TRY(waltool::check_writable({where.wal, where.snap}, damaged));
     warn(console, losses);
     warn(console, plan.warnings);
@@ -122,30 +116,29 @@ struct Repairer {
     steps = {waltool::backup_step(plan)};
     if (options.dry_run) {
       if (plan.judgement.repair.kind != RepairKind::kNone)
-        append(waltool::repair_steps(plan.dir, plan.evidence, plan.judgement));
+        append(waltool::repair_steps(plan.evidence, plan.judgement));
       print(plan.judgement.verdict, false, {});
       return tool::kFine;
     }
-    const auto kept = waltool::install_backup(session.files, session.environment.names, plan);
+    const auto kept = waltool::install_backup(session.services(), plan);
     if (!kept) return Unexpected(session.with_holder(kept.error(), where));
     if (!kept->empty()) steps.push_back("kept: " + *kept);
     TRUSS_ASSIGN(const auto now, read());
     Evidence evidence = now.evidence();
     if (plan.discards_end) evidence.member.reset();
     Judgement judgement = waltool::judge(evidence);
-    TRUSS_TRY(accept_end_loss(now.paths(), evidence, judgement));
-    if (judgement.repair.kind != RepairKind::kNone)
-      TRUSS_TRY(carry_out(now.paths(), evidence, judgement));
+    TRUSS_TRY(accept_end_loss(evidence, judgement));
+    if (judgement.repair.kind != RepairKind::kNone) TRUSS_TRY(carry_out(evidence, judgement));
     discards = !losses.empty();
     return report(plan.judgement.verdict);
   }
 
   /// Prints the steps of a dry run, or why there is no repair.
-  int preview(const datadir::DataDir& where, const Evidence& evidence, Judgement judgement) {
+  int preview(const Evidence& evidence, Judgement judgement) {
     const bool refused = judgement.repair.kind == RepairKind::kRefused;
-    steps = waltool::repair_steps(where, evidence, judgement);
+    steps = waltool::repair_steps(evidence, judgement);
     waltool::Advice advice = session.advise(options.dir, evidence, judgement);
-    if (const std::string loss = discard(where, evidence, judgement).value_or(""); !loss.empty())
+    if (const std::string loss = discard(evidence, judgement).value_or(""); !loss.empty())
       steps.push_back("a repair is possible with a loss: " + loss);
     if (discards && !advice.next.empty()) advice.next += " --discard-lost";
     if (!refused && !advice.next.empty() && !options.v2_phase.empty())
@@ -162,24 +155,24 @@ struct Repairer {
       if (rest) TRUSS_TRY(waltool::check_no_lost_commit(*rest));
     }
     TRUSS_ASSIGN(const auto directory, read());
-    const datadir::DataDir& where = directory.paths();
+
     const Evidence& evidence = directory.evidence();
     TRUSS_TRY(waltool::check_no_lost_commit(evidence));
-    if (!options.backup.empty()) return from_backup(where, evidence);
+    if (!options.backup.empty()) return from_backup(evidence);
     Judgement judgement = waltool::judge(evidence);
     TRUSS_ASSIGN(const std::string loss,
-                 options.discard_lost ? discard(where, evidence, judgement) : std::string());
+                 options.discard_lost ? discard(evidence, judgement) : std::string());
     discards = !loss.empty();
     const bool refused = judgement.repair.kind == RepairKind::kRefused;
-    if (!refused) TRUSS_TRY(check(where, evidence, judgement));
+    if (!refused) TRUSS_TRY(check(evidence, judgement));
     if (discards) warn(console, {loss});
     // The repaired or restored files no longer show what was in doubt.
     if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
     if (judgement.verdict != waltool::Verdict::kClean && !evidence.examination.unchecked.empty())
       warn(console, {evidence.examination.unchecked});
     warn(console, tool::each(evidence.full_volumes, &waltool::FullVolume::text));
-    if (options.dry_run || refused) return preview(where, evidence, judgement);
-    TRUSS_TRY(carry_out(where, evidence, judgement));
+    if (options.dry_run || refused) return preview(evidence, judgement);
+    TRUSS_TRY(carry_out(evidence, judgement));
     if (evidence.is_wal_only())
       warn(console, session.advise(options.dir, evidence, judgement).notes);
     return report(judgement.verdict);

@@ -25,8 +25,7 @@ std::string release(unsigned minor) { return "3." + std::to_string(minor); }
 Result<std::string> correct_members(Session& session, const datadir::DataDir& where,
                                     const waltool::MemberDrift& drift) {
   TRUSS_ASSIGN(const auto lock, waltool::LogLock::take(session.files, where));
-  const auto& env = session.environment;
-  return waltool::correct_member_list(session.files, env.names, env.process, where, drift);
+  return waltool::correct_member_list(session.services(), where, drift);
 }
 
 Result<> check_start(const waltool::Evidence& evidence, const waltool::Migration& plan) {
@@ -50,8 +49,8 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
   TRUSS_ASSIGN(auto directory, session.read(options.dir, waltool::Depth::kStart, console));
   TRUSS_ASSIGN(const auto evidence, directory.evidence_for_edit());
   TRUSS_TRY(waltool::check_no_lost_commit(evidence));
-  TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, where, evidence, minor));
-  warn(console, waltool::unreadable_parts(where, evidence));
+  TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, evidence, minor));
+  warn(console, waltool::unreadable_parts(evidence));
   if (const Result<> starts = check_start(evidence, plan); !starts) {
     if (!options.force) return Unexpected(starts.error());
     warn(console, {tool::message_of(starts.error())});
@@ -68,7 +67,7 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
   const bool needed = plan.from_minor != plan.to_minor && !of_3_4;
   if (options.dry_run && (needed || !drift.empty())) TRUSS_TRY(session.check_stopped(where));
   if (needed && !options.dry_run) {
-    const auto done = waltool::migrate(session.files, session.environment.process, where, plan);
+    const auto done = waltool::migrate(session.services(), where, plan);
     if (!done) return Unexpected(session.with_holder(done.error(), where));
   }
   tool::Record record;

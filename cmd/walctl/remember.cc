@@ -92,8 +92,8 @@ Result<int> undo(Session& session, const RememberOptions& options, tool::Console
                 "--undo cannot be combined with --dry-run; remove --dry-run to revert the change");
   }
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  const auto& env = session.environment;
-  auto steps = waltool::undo_remember(session.files, env.names, env.process, where, options.undo);
+
+  auto steps = waltool::undo_remember(session.services(), where, options.undo);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
   console.out << tool::Record()
                      .also("done", true)
@@ -121,23 +121,21 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
   TRUSS_ASSIGN(const std::string loss,
                waltool::check_corrupt_end(directory.evidence(), plan.last, options.discard_lost));
   if (options.v2_phase.empty())
-    TRUSS_TRY(waltool::check_no_v2_keys(session.files, where, evidence, plan.last));
-  TRUSS_ASSIGN(const std::string content, waltool::content_id(session.files, where, evidence));
+    TRUSS_TRY(waltool::check_no_v2_keys(session.files, evidence, plan.last));
+  TRUSS_ASSIGN(const std::string content, waltool::content_id(session.files, evidence));
   TRUSS_ASSIGN(
       const NewCluster cluster,
       cluster_of(options, cluster::recovery_token(options.token, {content, std::to_string(bump)})));
-  const auto& env = session.environment;
+
   if (!loss.empty()) warn(console, {loss});
   if (options.dry_run) {
     TRUSS_TRY(waltool::check_writable(
         {where.wal, parent_path(where.wal), where.member, where.snap, where.db}, evidence));
-    TRUSS_TRY(waltool::check_remember(session.files, env.names, where, evidence, cluster));
-    print(session, console, cluster, plan, false,
-          waltool::remember_steps(where, evidence, plan, cluster));
+    TRUSS_TRY(waltool::check_remember(session.services(), evidence, cluster));
+    print(session, console, cluster, plan, false, waltool::remember_steps(evidence, plan, cluster));
     return tool::kFine;
   }
-  const auto steps =
-      waltool::remember(session.files, env.names, env.process, where, evidence, plan, cluster);
+  const auto steps = waltool::remember(session.services(), evidence, plan, cluster);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
   print(session, console, cluster, plan, true, *steps);
   return tool::kFine;

@@ -73,7 +73,7 @@ Result<waltool::Directory> Session::read(const std::string& dir, waltool::Depth 
                        {.wal_bytes = [&](std::uint64_t done) { bar.update(done); }}));
   }
   if (holder_of(files, where.wal).empty())
-    warn(console, waltool::ignored_files(files, where, out.evidence()));
+    warn(console, waltool::ignored_files(files, out.evidence()));
   tool::Progress bar(console, clock, !output.no_progress, "checking the database", 0);
   TRUSS_TRY(out.read(depth, {.database_share = [&](double done) { bar.update_share(done); }}));
   return out;

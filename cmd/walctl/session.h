@@ -28,6 +28,7 @@ struct Session : tool::Session {
   std::string wal_dir;
   std::string asked;  ///< the directory most recently passed to locate()
 
+  waltool::Services services() const { return {files, environment.names, environment.process}; }
   /// Returns the next command to suggest for `dir`, given what a check has `found`.
   template <class... Found>
   waltool::Advice advise(const std::string& dir, const Found&... found) const {

@@ -29,21 +29,24 @@ tool::Record written_keys(const waltool::WrittenKeys& written) {
 tool::Record survey_row(std::size_t rank, const waltool::Survivor& s, bool brief) {
   using tool::known_if;
   const auto wide = [brief](const char* title) { return brief ? "" : title; };
-  const bool has_id = s.node_id != raft::kNoNode;
+  const auto [node_id, cluster_id] = s.identity();
+  const bool has_id = node_id != raft::kNoNode;
+  const raft::Term term = s.files.state.term;
   const std::string members = join_words(s.members, " ", [](const auto& member) {
     return cluster::id_text(member.first) + (member.second ? "(learner)" : "");
   });
   tool::Record row;
   row.add("RANK", "rank", rank)
       .add("DIR", "dir", s.dir)
-      .add(wide("MEMBER"), "memberId", known_if(has_id, cluster::id_text(s.node_id.value())))
-      .add(wide("CLUSTER"), "clusterId", known_if(has_id, cluster::id_text(s.cluster_id)))
+      .add(wide("MEMBER"), "memberId", known_if(has_id, cluster::id_text(node_id.value())))
+      .add(wide("CLUSTER"), "clusterId", known_if(has_id, cluster::id_text(cluster_id)))
       .add("VERDICT", "verdict", waltool::verdict_name(s.verdict))
-      .add(wide("TERM"), "term", known_if(s.term != raft::Term(), s.term.value()))
+      .add(wide("TERM"), "term", known_if(term != raft::Term(), term.value()))
       .add("LAST TERM", "lastTerm", known_if(s.last_term != raft::Term(), s.last_term.value()))
       .add("LAST", "lastIndex", s.usable_last.value())
       .add("COMMIT", "commit", s.commit.value())
-      .add(wide("DB INDEX"), "consistentIndex", known_if(s.db_read, s.consistent_index))
+      .add(wide("DB INDEX"), "consistentIndex",
+           known_if(s.files.db.has_value(), s.files.applied().value()))
       .add("REVISION", "revision", known_if(s.revision > 0, s.revision))
       .add(wide("MEMBERS"), "members", known_if(!s.members.empty(), members))
       .add(wide("CHOOSING IT LOSES"), "loses", s.loses);
@@ -70,27 +73,25 @@ void print_ranking(const std::vector<waltool::Survivor>& survivors, tool::Format
 /// Directories that can be compared entry by entry: they are different members of one cluster.
 struct SurveyedCluster {
   bool admits(const waltool::Survivor& other) const {
-    return survivors.front().cluster_id == other.cluster_id &&
-           std::ranges::count(survivors, other.node_id, &waltool::Survivor::node_id) == 0;
+    return survivors.front().identity().cluster_id == other.identity().cluster_id &&
+           !std::ranges::contains(survivors, other.identity(), &waltool::Survivor::identity);
   }
 
   Result<> rank(FileSystem& files) {
-    TRUSS_ASSIGN(const auto divergences, waltool::compare_histories(files, logs));
-    for (std::size_t i = 0; i < survivors.size(); ++i) survivors[i].divergence = divergences[i];
-    TRUSS_TRY(waltool::compare_dbs(files, tool::each(logs, &waltool::LogOfMember::dir), survivors));
+    TRUSS_TRY(waltool::compare_histories(files, survivors));
+    TRUSS_TRY(waltool::compare_dbs(files, survivors));
     waltool::rank(survivors);
     return {};
   }
 
   std::vector<waltool::Survivor> survivors;
-  std::vector<waltool::LogOfMember> logs;
 };
 
 /// Raft's rules do not apply between clusters, so the highest revision comes first.
 std::vector<waltool::Survivor> ranked_together(std::vector<SurveyedCluster>& clusters) {
   std::ranges::stable_sort(clusters, std::greater(), [](const SurveyedCluster& cluster) {
     const waltool::Survivor& best = cluster.survivors.front();
-    return std::pair(!best.unusable || best.may_be_newly_restored, best.revision);
+    return std::pair(!best.unusable || best.files.may_be_newly_restored(), best.revision);
   });
   std::vector<waltool::Survivor> out;
   for (const SurveyedCluster& own : clusters) {
@@ -112,7 +113,7 @@ void warn_of_separate(const std::vector<SurveyedCluster>& clusters, tool::Consol
   for (const SurveyedCluster& cluster : std::span(clusters).subspan(1)) {
     const waltool::Survivor& other = cluster.survivors.front();
     warn(console, {"warning: " + other.dir +
-                   (other.cluster_id == first.cluster_id
+                   (other.identity().cluster_id == first.identity().cluster_id
                         ? " has the same member ID as another directory, so it is a copy, or was "
                           "restored separately and ran as its own cluster"
                         : " belongs to another cluster than " + first.dir) +
@@ -122,7 +123,9 @@ void warn_of_separate(const std::vector<SurveyedCluster>& clusters, tool::Consol
 
 waltool::Advice advice_for(const Session& session, const std::vector<SurveyedCluster>& clusters) {
   for (const SurveyedCluster& cluster : clusters) {
-    if (std::ranges::none_of(cluster.survivors, &waltool::Survivor::holds_lost_writes)) continue;
+    if (std::ranges::none_of(cluster.survivors, &waltool::Evidence::holds_lost_writes,
+                             &waltool::Survivor::files))
+      continue;
     return {
         {"the ranking cannot choose between the two sides of lost writes; save and compare "
          "both, as docs/guides/lost-writes.md describes"}};
@@ -186,12 +189,12 @@ Result<waltool::Survivor> read_survivor(Session& session, const std::string& dir
                                         tool::Console& console) {
   TRUSS_ASSIGN(auto directory, session.read(dir, waltool::Depth::kStart, console));
   const waltool::Evidence& evidence = directory.evidence();
-  warn(console, waltool::unreadable_parts(directory.paths(), evidence));
+  warn(console, waltool::unreadable_parts(evidence));
   warn(console, tool::each(evidence.full_volumes, &waltool::FullVolume::text));
   if (evidence.replica)
     warn(console, {dir + ": is " + waltool::kReplicaDirectory + ", so it cannot be ranked"});
   waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
-  if (survivor.holds_lost_writes)
+  if (evidence.holds_lost_writes())
     warn(console, {dir + " may hold the only copy of writes that its cluster has lost; keep it"});
   const std::string scratch = scratch_path();
   Result<std::int64_t> served = directory.served_revision(scratch);
@@ -201,7 +204,7 @@ Result<waltool::Survivor> read_survivor(Session& session, const std::string& dir
         "; set TMPDIR to a writable directory with enough space: " + served.error().message;
     return Unexpected(served.error());
   }
-  if (!served && survivor.db_read) {
+  if (!served && evidence.db) {
     warn(console, {dir + ": the revision does not count the writes that are only in the WAL: " +
                    served.error().message});
   }
@@ -224,7 +227,6 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
     auto own = std::ranges::find_if(clusters, [&](const auto& c) { return c.admits(survivor); });
     if (own == clusters.end()) own = clusters.emplace(own);
     own->survivors.push_back(survivor);
-    own->logs.push_back({where, survivor.commit});
   }
   for (SurveyedCluster& cluster : clusters) TRUSS_TRY(cluster.rank(session.files));
   const std::vector<waltool::Survivor> survivors = ranked_together(clusters);

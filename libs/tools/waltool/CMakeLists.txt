@@ -3,17 +3,14 @@ truss_library(waltool
     src/history_match.cc
     src/backup_history.cc
     src/data_dir.cc
+    src/database.cc
     src/db_against_log.cc
-    src/db_comparison.cc
-    src/db_facts.cc
+    src/member_comparison.cc
     src/db_examination.cc
-    src/db_members.cc
     src/entries.cc
     src/evidence.cc
     src/fields.cc
-    src/histories.cc
     src/judge.cc
-    src/key_history.cc
     src/member_drift.cc
     src/migrate.cc
     src/new_log.cc
@@ -23,18 +20,13 @@ truss_library(waltool
     src/repair.cc
     src/ledger.cc
     src/revisions.cc
-    src/snap_facts.cc
-    src/start.cc
     src/survey.cc
     src/undo_file.cc
-    src/newer_entries.cc
     src/output_path.cc
-    src/replay_start.cc
     src/wal_replay.cc
     src/wal_tail.cc
     src/write_totals.cc
     src/history/history.cc
-    src/history/keys.cc
     src/history/matching.cc
     src/history/read_history.cc
     src/value_check.cc
@@ -44,7 +36,6 @@ truss_library(waltool
     src/known_members.cc
     src/member_start.cc
     src/situation.cc
-    src/unread_input.cc
     src/log_coverage.cc
     src/losses.cc
     src/readable_requests.cc
@@ -53,6 +44,6 @@ truss_library(waltool
     src/replica_dir.cc
     src/directory.cc
     src/salvage_mark.cc
-  PUBLIC display common raft cluster schema snap tool wal apply datadir recovery
-  PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::strings spdlog::spdlog)
+  PUBLIC bolt display common raft cluster schema snap tool wal apply datadir recovery
+  PRIVATE auth mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::strings spdlog::spdlog)
 target_link_libraries(truss_waltool PRIVATE $<TARGET_NAME_IF_EXISTS:fmt::fmt>)

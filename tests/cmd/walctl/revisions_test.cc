@@ -107,11 +107,7 @@ TEST_CASE("revisions: the effect of each entry is the one that the applier produ
     if (effects.contains(index)) CHECK(effects.at(index).revision == (now > before ? now : 0));
     before = now;
   };
-  ThreadRuntime runtime;
-  SystemProcess process;
-  NullLogger logger;
   const auto entries =
-      waltool::entry_source(machine, dir, evidence, {raft::Index(1), effects.rbegin()->first});
-  CHECK(
-      apply::apply_offline({runtime, machine, process, logger, copy / "db"}, entries, {}, compare));
+      waltool::entry_source(machine, evidence, {raft::Index(1), effects.rbegin()->first});
+  CHECK(waltool::apply_entries(machine, copy / "db", entries, {}, compare));
 }

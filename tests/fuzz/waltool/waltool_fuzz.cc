@@ -78,7 +78,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   decode_all(fs, dir);
   TRUSS_CHECK(read_file(fs, kPath).value() == bytes, "looking changed the log");
 
-  const auto repaired = repair(fs, names, process, dir, evidence, judgement);
+  const auto repaired = repair({fs, names, process}, evidence, judgement);
   if (judgement.repair.kind == RepairKind::kRefused) {
     TRUSS_CHECK(!repaired && read_file(fs, kPath).value() == bytes);
     return 0;

@@ -18,7 +18,7 @@ Result<bool> run_walctl_repair(testing::SimFileSystem& files, const std::string&
   walctl_test::SimNames names(files);
   testing::SimProcess process;
   try {
-    TRUSS_TRY(waltool::repair(files, names, process, dir, evidence, judgement));
+    TRUSS_TRY(waltool::repair({files, names, process}, evidence, judgement));
   } catch (const testing::SimDeath& death) {
     return fail(Code::kInternal, death.why);
   }

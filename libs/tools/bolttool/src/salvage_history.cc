@@ -2,11 +2,8 @@
 
 #include <algorithm>
 
-#include "truss/bolt/bolt.h"
 #include "truss/recovery/database_end.h"
-#include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
-#include "truss/schema/revision.h"
 #include "truss/snap/image.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/wal_tail.h"
@@ -18,18 +15,16 @@
 namespace truss::bolttool {
 namespace {
 
+using waltool::OpenDb;
+
 /// Returns what `scan` finds in the database at `path`, or nullopt if the file is not a readable
 /// etcd database.
 template <class Found>
 std::optional<Found> scan_history(FileSystem& fs, const std::string& path,
                                   Result<Found> (*scan)(bolt::Tx&)) {
-  const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
-  if (!db) return std::nullopt;
-  auto tx = (*db)->begin_read();
-  if (!tx) return std::nullopt;
-  const auto keys = tx->bucket(schema::bucket_name(schema::BucketId::kKey));
-  if (!keys || !*keys) return std::nullopt;
-  auto found = scan(*tx);
+  auto db = OpenDb::read(fs, path);
+  if (!db || !db->find(schema::BucketId::kKey).value_or(std::nullopt)) return std::nullopt;
+  auto found = scan(db->tx);
   return found ? std::optional(*std::move(found)) : std::nullopt;
 }
 
@@ -42,11 +37,9 @@ bool has_readable_history(FileSystem& fs, const std::string& path) {
 Result<> mark_missing(FileSystem& fs, const std::string& path,
                       const schema::MissingHistory& missing) {
   if (missing.revisions.empty()) return {};
-  TRUSS_ASSIGN(const auto db,
-               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_TRY(schema::mark_missing_compacted(tx, missing));
-  return tx.commit();
+  TRUSS_ASSIGN(OpenDb db, OpenDb::edit(fs, path));
+  TRUSS_TRY(schema::mark_missing_compacted(db.tx, missing));
+  return db.tx.commit();
 }
 
 /// Returns the revisions from 2 to `newest` that are in `ranges`, as ascending, separate ranges.
@@ -101,40 +94,31 @@ Result<> check_snapshot_hash(FileSystem& fs, const std::string& path, Salvaged& 
 
 /// Removes the records that no member can have written, from an etcd database without checksums.
 Result<> drop_invalid_records(FileSystem& fs, const std::string& path, SalvageReport& report) {
-  const ByteView name = schema::bucket_name(schema::BucketId::kKey);
-  TRUSS_ASSIGN(const auto db,
-               bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_ASSIGN(auto keys, tx.bucket(name));
-  if (!keys) return {};
+  TRUSS_ASSIGN(OpenDb db, OpenDb::edit(fs, path));
   std::vector<std::string> invalid;
-  bolt::Cursor cursor = keys->cursor();
-  TRUSS_ASSIGN(auto pair, cursor.first());
-  while (pair) {
-    const auto at = schema::decode_revision(pair->key);
-    if (!pair->is_bucket && (!at || !schema::decode_key_value(pair->value))) {
-      invalid.emplace_back(pair->key);
+  TRUSS_TRY(db.each_pair(schema::BucketId::kKey, [&](const bolt::KeyValue& pair) {
+    const auto at = schema::decode_revision(pair.key);
+    if (!pair.is_bucket && (!at || !schema::decode_key_value(pair.value))) {
+      invalid.emplace_back(pair.key);
       if (at) report.lost_revisions.emplace_back(at->revision.main, at->revision.main);
     }
-    TRUSS_ASSIGN(pair, cursor.next());
-  }
+    return Result<>();
+  }));
   if (invalid.empty()) return {};
-  for (const std::string& key : invalid) TRUSS_TRY(keys->remove(key));
+  TRUSS_ASSIGN(bolt::Bucket keys, db.make(schema::BucketId::kKey));
+  for (const std::string& key : invalid) TRUSS_TRY(keys.remove(key));
   report.pairs -= invalid.size();
   report.lost_elements += invalid.size();
   report.invalid_records = invalid.size();
   report.doubtful_pages = true;
-  return tx.commit();
+  return db.tx.commit();
 }
 
 /// Whether the file has etcd's bucket `members_removed`. Other programs may have a bucket `key`
 /// too.
 bool has_etcd_buckets(FileSystem& fs, const std::string& path) {
-  const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
-  if (!db) return false;
-  auto tx = (*db)->begin_read();
-  return tx &&
-         tx->bucket(schema::bucket_name(schema::BucketId::kMembersRemoved)).value_or(std::nullopt);
+  auto db = OpenDb::read(fs, path);
+  return db && db->find(schema::BucketId::kMembersRemoved).value_or(std::nullopt);
 }
 
 /// Reports a WAL that cannot supply every acknowledged write after the database `dir.db`, by the

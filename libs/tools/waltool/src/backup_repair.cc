@@ -1,6 +1,7 @@
 #include "truss/waltool/backup_repair.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "db_against_log.h"
 #include "number.h"
@@ -8,14 +9,12 @@
 #include "truss/common/forwarding_files.h"
 #include "truss/common/own_files.h"
 #include "truss/snap/image.h"
-#include "truss/tool/unfinished.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/output_path.h"
 #include "truss/waltool/refill.h"
 #include "truss/waltool/repair.h"
-#include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
 namespace {
@@ -28,15 +27,15 @@ constexpr std::uint64_t kSmallestPageBytes = 512;
 /// run before any file changes. The `snap` directory need not exist.
 class FilesWithBackup final : public ForwardingFileSystem {
  public:
-  FilesWithBackup(FileSystem& files, const BackupPlan& plan)
-      : ForwardingFileSystem(files), plan_(plan) {}
+  FilesWithBackup(FileSystem& files, const DataDir& dir, const std::string& backup)
+      : ForwardingFileSystem(files), dir_(dir), backup_(backup) {}
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override {
-    return files_.open(path == plan_.dir.db ? plan_.backup : path, options);
+    return files_.open(path == dir_.db ? backup_ : path, options);
   }
   Result<FileInfo> stat(const std::string& path) override {
     if (is_missing_snap_dir(path)) return FileInfo{.directory = true};
-    return files_.stat(path == plan_.dir.db ? plan_.backup : path);
+    return files_.stat(path == dir_.db ? backup_ : path);
   }
   Result<std::vector<std::string>> list(const std::string& path) override {
     if (is_missing_snap_dir(path)) return std::vector<std::string>();
@@ -45,26 +44,26 @@ class FilesWithBackup final : public ForwardingFileSystem {
 
  private:
   bool is_missing_snap_dir(const std::string& path) {
-    return path == plan_.dir.snap && !exists(files_, path);
+    return path == dir_.snap && !exists(files_, path);
   }
 
-  const BackupPlan& plan_;
+  const DataDir& dir_;
+  const std::string& backup_;
 };
 
 /// Whether the backup lists a member that the WAL or a `.snap` file names. Unlike mismatches_of(),
 /// this check needs proof, so a corrupt WAL or a freshly restored database is no excuse.
 bool shares_a_member(const Evidence& e) {
-  MemberIds ids = {{e.identity->node_id.value(), false}};
-  for (const auto& [index, conf] : e.mark_members) ids.merge(member_ids(conf));
-  for (const SnapFacts& snap : e.snaps) ids.merge(member_ids(snap.conf_state));
-  for (const ConfChangeAt& at : e.conf_changes) ids.emplace(at.change.node_id.value(), false);
-  return std::ranges::any_of(
-      ids, [&](const auto& id) { return e.db->find_member(id.first) != nullptr; });
+  std::set<std::uint64_t> ids = ids_in_log(e);
+  for (const SnapFacts& snap : e.snaps)
+    ids.insert_range(std::views::keys(member_ids(snap.conf_state)));
+  return std::ranges::any_of(ids,
+                             [&](std::uint64_t id) { return e.db->find_member(id) != nullptr; });
 }
 
 /// Returns why the database in `e` does not continue into the WAL, or an empty string.
 std::string objection_to_backup(const Evidence& e, const Judgement& judgement, Index oldest) {
-  const Index applied(e.db->meta.consistent_index);
+  const Index applied = e.applied();
   const std::string ends = "it ends at entry " + number(applied);
   if (!shares_a_member(e)) return "it comes from another cluster, because it lists other members";
   if (applied > e.entries.last()) {
@@ -83,7 +82,7 @@ std::string objection_to_backup(const Evidence& e, const Judgement& judgement, I
   // mismatches_of() compares only committed entries, and etcd 3.4 stores no term.
   if (applied > e.state.commit) {
     const bool has_term = e.db->membership.cluster_version >= "3.5";
-    if (has_term && contradicts_entry(e, {applied, raft::Term(e.db->meta.term)}))
+    if (has_term && e.contradicts({applied, raft::Term(e.db->meta.term)}))
       return ends + ", which has another term in the WAL";
     if (!has_term && !known_members(e).is_sole_voter()) {
       return ends + " and records no term, but the WAL is committed only up to entry " +
@@ -156,8 +155,9 @@ std::optional<Index> oldest_usable_backup(const Evidence& e, const Judgement& ju
   return gaps.back().last < needed ? std::optional(gaps.back().last) : std::nullopt;
 }
 
-Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+Result<BackupPlan> plan_backup_repair(FileSystem& fs, const Evidence& evidence,
                                       const Judgement& judgement, const std::string& backup) {
+  const DataDir& dir = evidence.paths;
   if (evidence.replica) TRUSS_TRY(reject_other_input(fs, dir.wal, Code::kFailedPrecondition));
   if (evidence.is_wal_only()) {
     return fail(Code::kFailedPrecondition,
@@ -171,11 +171,12 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const 
   if (image.image_bytes % kSmallestPageBytes != 0)
     return fail(Code::kCorruption, backup + ": the backup is truncated; choose another one");
 
-  BackupPlan plan{backup, image.image_bytes, DataDir::in_member(dir.member)};
-  plan.dir.wal = dir.wal;
-  FilesWithBackup files(fs, plan);
+  BackupPlan plan{backup, image.image_bytes};
+  DataDir paths = DataDir::in_member(dir.member);
+  paths.wal = dir.wal;
+  FilesWithBackup files(fs, paths, backup);
   Evidence& with = plan.evidence;
-  TRUSS_ASSIGN(with, Directory(files, plan.dir).read(Depth::kStart));
+  TRUSS_ASSIGN(with, Directory(files, paths).read(Depth::kStart));
   if (!with.db || with.db_is(DatabaseCondition::kCorrupt) || with.examination.previous)
     return fail(Code::kCorruption, backup + ": the backup is unusable: " + with.database.error);
   plan.judgement = judge(with);
@@ -186,9 +187,6 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const 
   }
   if (const std::string why = objection_to_backup(with, plan.judgement, *oldest); !why.empty())
     return reject_backup(backup, why);
-  TRUSS_ASSIGN(const std::string missing, find_missing_effect(files, plan.dir, with, *oldest));
-  if (!missing.empty()) return reject_backup(backup, "it comes from another history: " + missing);
-  TRUSS_ASSIGN(plan.missing, find_hidden_gaps(files, plan.dir, evidence.db));
   TRUSS_ASSIGN(const auto file, fs.open(backup, {}));
   TRUSS_ASSIGN(plan.mark, read_salvage_mark(*file));
   if (!image.hashed && with.examination.lacks_checksums) {
@@ -196,45 +194,39 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const 
                             ": this file has neither a hash nor checksums, so a corrupt value "
                             "that is older than the WAL would go unnoticed");
   }
-  // An equal value proves nothing unless an entry that the backup has applied wrote it.
-  const auto values = compare_values(files, plan.dir, with);
-  if (!values || values->equal == 0 || values->unchecked_through >= current_revision(*with.db)) {
-    plan.warnings.push_back(backup +
-                            ": no WAL entry confirms the writes in this backup, so a backup of "
-                            "another cluster with the same member IDs would be accepted too");
-  }
+  TRUSS_ASSIGN(const std::string missing, compare_backup(files, *oldest, evidence.db, plan));
+  if (!missing.empty()) return reject_backup(backup, "it comes from another history: " + missing);
   return plan;
 }
 
 Result<std::vector<std::string>> check_backup_losses(const BackupPlan& plan, bool accepted) {
   std::vector<std::string> lines;
   if (plan.mark || !plan.missing.empty()) {
-    TRUSS_ASSIGN(std::string line, check_missing_records(plan, accepted));
-    lines.push_back(std::move(line));
+    TRUSS_ASSIGN(lines.emplace_back(), check_missing_records(plan, accepted));
   }
   if (plan.discards_end) {
-    TRUSS_ASSIGN(std::string line,
+    TRUSS_ASSIGN(lines.emplace_back(),
                  check_corrupt_end(plan.evidence, plan.judgement.repair.last, accepted));
-    lines.push_back(std::move(line));
   }
   return lines;
 }
 
 std::string backup_step(const BackupPlan& plan) {
-  const Index applied(plan.evidence.db->meta.consistent_index);
   return "copy " + plan.backup + " (revision " +
-         std::to_string(current_revision(*plan.evidence.db)) + ", entry " + number(applied) +
-         ") to " + plan.dir.db + "; the next start replays the WAL from there to entry " +
+         std::to_string(current_revision(*plan.evidence.db)) + ", entry " +
+         number(plan.evidence.applied()) + ") to " + plan.evidence.paths.db +
+         "; the next start replays the WAL from there to entry " +
          number(plan.judgement.repair.last);
 }
 
-Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const BackupPlan& plan) {
-  const DataDir& dir = plan.dir;
+Result<std::string> install_backup(const Services& env, const BackupPlan& plan) {
+  FileSystem& fs = env.fs;
+  const DataDir& dir = plan.evidence.paths;
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
   for (const std::string& path : {dir.member, dir.snap}) {
     if (exists(fs, path)) continue;
     TRUSS_TRY(fs.make_dir(path));
-    TRUSS_TRY(names.keep_owner(dir.wal, path));
+    TRUSS_TRY(env.names.keep_owner(dir.wal, path));
     TRUSS_TRY(fs.sync_dir(parent_path(path)));
   }
   // etcd and Truss remove a file with this name at startup.
@@ -245,7 +237,7 @@ Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const Bac
     TRUSS_TRY(copy_file(fs, plan.backup, *file));
     TRUSS_TRY(file->truncate(plan.database_bytes));
     if (plan.mark) TRUSS_TRY(write_salvage_mark(*file, std::nullopt));
-    TRUSS_TRY(names.keep_owner(dir.wal, temporary));
+    TRUSS_TRY(env.names.keep_owner(dir.wal, temporary));
     return file->sync();
   };
   if (const Result<> copied = copy(); !copied) {

@@ -5,7 +5,6 @@
 
 #include "history/matching.h"
 #include "number.h"
-#include "truss/waltool/evidence.h"
 
 // Checks that a database belongs to a WAL: its newest revisions must match the last applied
 // entries. If those entries may all have failed, contradicting_guard() checks whether that is

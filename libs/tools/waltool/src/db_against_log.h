@@ -3,7 +3,7 @@
 #include <string>
 
 #include "history/history.h"
-#include "truss/schema/history.h"
+#include "truss/waltool/backup_repair.h"
 #include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
@@ -22,18 +22,13 @@ DbComparison compare_with_log(const history::History& past, const Evidence& evid
 /// Works like the public compare_values(), on the History that was read from `dir`.
 Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const history::History& past);
 
-/// Looks for an entry that the backup `dir.db` must have applied, but whose effect it lacks: a
+/// Looks for an entry that the backup of `plan` must have applied, but whose effect it lacks: a
 /// deleted key, or a lease, user or role that was added or removed. compare_values() checks the
-/// puts. Only the entries after `after` count, and the WAL must have all of them.
+/// puts. Only the entries after `after` count, and the WAL must have all of them. Also fills
+/// `plan.missing`, with the help of the `replaced` database, and may add a warning.
 /// Returns a description of the contradiction, or an empty string. *Errors:* kCorruption; I/O.
-Result<std::string> find_missing_effect(FileSystem& fs, const DataDir& dir,
-                                        const Evidence& evidence, raft::Index after);
-
-/// Returns the revisions that the backup at `dir.db` lacks and marks as compacted, as an incomplete
-/// salvage does, although neither the WAL nor the `replaced` database records that compaction.
-/// If neither shows where the last real compaction was, returns only the last such range.
-/// Errors: kCorruption; I/O.
-Result<std::vector<schema::RevisionRange>> find_hidden_gaps(
-    FileSystem& fs, const DataDir& dir, const std::optional<schema::Summary>& replaced);
+Result<std::string> compare_backup(FileSystem& fs, raft::Index after,
+                                   const std::optional<schema::Summary>& replaced,
+                                   BackupPlan& plan);
 
 }  // namespace truss::waltool

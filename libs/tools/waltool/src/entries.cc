@@ -18,76 +18,76 @@ struct Cut {
   Index index;
 };
 
-struct FirstPass {
-  std::vector<Cut> cuts;
-  Index commit{};
-  Index last{};
-  std::uint64_t entries = 0;
+}  // namespace
 
-  void add(const ScannedRecord& scanned) {
-    if (scanned.record.type == wal::RecordType::kState) {
-      if (const auto state = raft::decode_hard_state(scanned.record.data))
-        commit = std::max(commit, state->commit);
-    }
-    if (scanned.record.type != wal::RecordType::kEntry) return;
-    const auto entry = peek_entry(scanned.record.data);
-    if (!entry) return;
-    if (entry->head.index <= last) cuts.push_back({entries, entry->head.index});
-    last = entry->head.index;
-    ++entries;
-  }
-
-  /// Each cut takes what the later ones take too.
-  void close() {
-    for (std::size_t i = cuts.size(); i-- > 1;)
-      cuts[i - 1].index = std::min(cuts[i - 1].index, cuts[i].index);
-  }
-};
-
-/// The last segment that begins no later than the entry; the newest for 0.
-const wal::SegmentName& segment_with(Index entry, const std::vector<wal::SegmentName>& names) {
-  auto it = names.end() - 1;
-  while (entry > Index(0) && it != names.begin() && it->first_index > entry) --it;
-  return *it;
+LoggedRequest LogEntry::request() const {
+  if (type != raft::EntryType::kNormal) return {};
+  auto decoded = apply::decode_log_request(data);
+  return decoded ? std::move(decoded->op) : LoggedRequest();
 }
 
-}  // namespace
+std::int64_t LogEntry::revoked_lease() const {
+  const LoggedRequest op = request();
+  const auto* revoke = std::get_if<apply::LeaseRevokeRequest>(&op);
+  return revoke != nullptr ? revoke->id : 0;
+}
+
+std::optional<LogEntry> entry_in(const wal::Record& record, Index* commit) {
+  if (commit != nullptr && record.type == wal::RecordType::kState) {
+    if (const auto state = raft::decode_hard_state(record.data))
+      *commit = std::max(*commit, state->commit);
+  }
+  const auto entry =
+      record.type == wal::RecordType::kEntry ? peek_entry(record.data) : std::nullopt;
+  if (!entry) return std::nullopt;
+  return LogEntry{entry->head.index, entry->head.term, entry->head.type, entry->data};
+}
+
+std::vector<wal::SegmentName> segments_from(std::vector<wal::SegmentName> names, Index first) {
+  while (names.size() > 1 && names[1].first_index <= first) names.erase(names.begin());
+  return names;
+}
 
 Result<> each_entry(FileSystem& fs, const DataDir& dir,
                     const std::function<bool(const LogEntry&)>& visit,
-                    const std::function<void(std::uint64_t)>& progress, LogCoverage* coverage) {
-  TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
-  return each_entry_of(fs, dir, names, visit, progress, coverage);
-}
-
-Result<> each_entry_of(FileSystem& fs, const DataDir& dir,
-                       const std::vector<wal::SegmentName>& names,
-                       const std::function<bool(const LogEntry&)>& visit,
-                       const std::function<void(std::uint64_t)>& progress, LogCoverage* coverage) {
-  FirstPass first;
+                    const std::function<void(std::uint64_t)>& progress, LogCoverage* coverage,
+                    std::vector<wal::SegmentName> names) {
+  if (names.empty()) {
+    TRUSS_ASSIGN(names, segments_of(fs, dir.wal));
+  }
+  std::vector<Cut> cuts;
+  Index commit, last;
+  std::uint64_t number = 0;
+  const auto find_cuts = [&](const ScannedRecord& scanned) {
+    const auto entry = entry_in(scanned.record, &commit);
+    if (!entry) return;
+    if (entry->index <= last) cuts.push_back({number, entry->index});
+    last = entry->index;
+    ++number;
+  };
   std::uint64_t before = 0;  // read by the first pass
   std::uint64_t read = 0;
   const auto tell = [&](std::uint64_t bytes) {
     read = bytes;
     if (progress) progress(before + bytes);
   };
-  TRUSS_TRY(scan(fs, dir.wal, names,
-                 {[&](const ScannedRecord& r) { first.add(r); }, [](const Fault&) {}, tell}));
-  first.close();
+  TRUSS_TRY(scan(fs, dir.wal, names, {find_cuts, [](const Fault&) {}, tell}));
+  // Each cut takes what the later ones take too.
+  for (std::size_t i = cuts.size(); i-- > 1;)
+    cuts[i - 1].index = std::min(cuts[i - 1].index, cuts[i].index);
   before = read;
-  std::uint64_t number = 0;
-  std::size_t next_cut = 0;
+  number = 0;
+  auto cut = cuts.begin();
   bool going = true;
   const auto take = [&](const ScannedRecord& scanned) {
-    if (!going || scanned.record.type != wal::RecordType::kEntry) return;
-    const auto entry = peek_entry(scanned.record.data);
+    auto entry = going ? entry_in(scanned.record) : std::nullopt;
     if (!entry) return;
-    while (next_cut < first.cuts.size() && first.cuts[next_cut].record <= number) ++next_cut;
+    while (cut != cuts.end() && cut->record <= number) ++cut;
     ++number;
-    const auto& head = entry->head;
-    if (next_cut < first.cuts.size() && first.cuts[next_cut].index <= head.index) return;
-    if (coverage != nullptr) coverage->add_entry(head.index);
-    going = visit({head.index, head.term, head.type, entry->data, head.index <= first.commit});
+    if (cut != cuts.end() && cut->index <= entry->index) return;
+    if (coverage != nullptr) coverage->add_entry(entry->index);
+    entry->committed = entry->index <= commit;
+    going = visit(*entry);
   };
   const auto note = [&](const Fault& fault) {
     if (coverage != nullptr) coverage->add_fault(names, fault);
@@ -96,9 +96,22 @@ Result<> each_entry_of(FileSystem& fs, const DataDir& dir,
   return {};
 }
 
+Result<Index> find_entry(FileSystem& fs, const DataDir& dir, Index after,
+                         const std::function<bool(const LogEntry&)>& matches,
+                         std::vector<wal::SegmentName> names) {
+  Index found;
+  const auto test = [&](const LogEntry& entry) {
+    if (entry.index > after && matches(entry)) found = entry.index;
+    return found == Index();
+  };
+  TRUSS_TRY(each_entry(fs, dir, test, {}, nullptr, std::move(names)));
+  return found;
+}
+
 Result<> Follower::poll(const Visit& visit) {
   TRUSS_ASSIGN(const auto names, segments_of(fs_, dir_.wal));
-  if (!sequence_) sequence_ = segment_with(from_, names).sequence;
+  if (!sequence_)
+    sequence_ = (from_ > Index(0) ? segments_from(names, from_).front() : names.back()).sequence;
   for (const wal::SegmentName& name : names) {
     if (name.sequence < *sequence_) continue;
     if (name.sequence > *sequence_) offset_ = 0;
@@ -118,32 +131,21 @@ Result<bool> Follower::read_on(const wal::SegmentName& name, bool finished, cons
   wal::FileWindow window(**file, size, kWindowBytes);
   for (;;) {
     TRUSS_ASSIGN(const FrameOrNot at, read_frame(window, offset_));
-    if (!at.frame || !follows(at.frame->record)) break;  // half written, or the end so far
+    if (!at.frame) break;  // the end so far
+    const wal::Record& record = at.frame->record;
+    const bool head = offset_ == 0 && record.type == wal::RecordType::kCrc;
+    if (!head && record.crc != crc_after(record, crc_)) break;  // half written
     offset_ = at.frame->end;
-    if (!take(at.frame->record, visit)) return false;
+    crc_ = record.crc;
+    auto entry = entry_in(record, &commit_);
+    if (!entry || entry->term == raft::Term(0) || entry->term > kMaxSaneTerm) continue;
+    entry->committed = entry->index <= commit_;
+    if (!visit(*entry)) return false;
   }
   // A finished segment is as long as its records.
   if (!finished || offset_ >= size) return true;
   return fail(Code::kCorruption, "wal " + name.file_name() + ": corrupt record at offset " +
                                      std::to_string(offset_) + ", before the end of the WAL");
-}
-
-bool Follower::follows(const wal::Record& record) const {
-  const bool head = offset_ == 0 && record.type == wal::RecordType::kCrc;
-  return head || record.crc == crc_after(record, crc_);
-}
-
-bool Follower::take(const wal::Record& record, const Visit& visit) {
-  crc_ = record.crc;
-  if (record.type == wal::RecordType::kState) {
-    if (const auto state = raft::decode_hard_state(record.data)) commit_ = state->commit;
-  }
-  if (record.type != wal::RecordType::kEntry) return true;
-  const auto entry = peek_entry(record.data);
-  if (!entry || entry->head.term == raft::Term(0) || entry->head.term > wal::inspect::kMaxSaneTerm)
-    return true;
-  const EntryHead& head = entry->head;
-  return visit({head.index, head.term, head.type, entry->data, head.index <= commit_});
 }
 
 }  // namespace truss::waltool

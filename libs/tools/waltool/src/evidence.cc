@@ -1,13 +1,17 @@
 #include <algorithm>
+#include <array>
+#include <cerrno>
 
 #include "truss/recovery/commit_proof.h"
 #include "truss/recovery/inspection.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/snap/snap_file.h"
+#include "truss/snap/snapshotter.h"
+#include "truss/snap/v2_store.h"
+#include "truss/tool/file_kind.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
-#include "truss/wal/sync_record.h"
 #include "truss/waltool/directory.h"
 
 // Implements gather(). It reads the `.snap` files and the database, scans the WAL, and adds what
@@ -16,6 +20,21 @@
 // running member can look like corruption. It detects those cases and reads everything again.
 namespace truss::waltool {
 namespace {
+
+Result<> read_into(FileSystem& fs, const std::string& dir, SnapFacts& facts) {
+  TRUSS_ASSIGN(const raft::Snapshot snapshot, snap::read_snap_file(fs, dir, facts.mark));
+  const auto& metadata = snapshot.metadata;
+  if (metadata.index != facts.mark.index || metadata.term != facts.mark.term)
+    return fail(Code::kCorruption, "the snapshot's index or term does not match its file name");
+  facts.conf_state = metadata.conf_state;
+  facts.bare = snapshot.data.empty();
+  if (facts.bare) return {};
+  TRUSS_ASSIGN(const auto membership, snap::parse_v2_store(snapshot.data.view()));
+  facts.members = member_ids(membership.members);
+  facts.version = membership.version;
+  facts.described = membership.members;
+  return {};
+}
 
 /// Whether the last intact entry was written after the sync record, by a program that has truncated
 /// the WAL and continued it. Otherwise a longer WAL holds entries that a leader has replaced.
@@ -79,49 +98,41 @@ void add_sync_record(bool is_stale, Evidence& e) {
 /// Returns the order in which each segment starts with the CRC that ends the previous segment.
 /// Returns nullopt if there is no such order, or if the segments are already in that order.
 std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<SegmentFacts>& facts) {
-  std::vector<bool> used(facts.size());
-  std::vector<wal::SegmentName> out;
-  // Find the only segment that follows no other. facts.size() stands for "none".
-  std::size_t at = facts.size();
-  for (std::size_t i = 0; i < facts.size(); ++i) {
-    if (!facts[i].has_head) return std::nullopt;
-    const bool follows = std::ranges::any_of(facts, [&](const SegmentFacts& f) {
-      return &f != &facts[i] && f.end_crc == facts[i].start_crc;
+  const auto follows_none = [&](const SegmentFacts& one) {
+    return std::ranges::none_of(facts, [&](const SegmentFacts& other) {
+      return &other != &one && other.end_crc == one.start_crc;
     });
-    if (!follows && at != facts.size()) return std::nullopt;
-    if (!follows) at = i;
+  };
+  if (!std::ranges::all_of(facts, &SegmentFacts::has_head) ||
+      std::ranges::count_if(facts, follows_none) != 1)
+    return std::nullopt;
+  std::vector<wal::SegmentName> out;
+  for (auto at = std::ranges::find_if(facts, follows_none); at != facts.end();) {
+    out.push_back(at->name);
+    at = std::ranges::find_last_if(facts, [&](const SegmentFacts& next) {
+           return next.start_crc == at->end_crc && !std::ranges::contains(out, next.name);
+         }).begin();
   }
-  while (at != facts.size()) {
-    used[at] = true;
-    out.push_back(facts[at].name);
-    std::size_t next = facts.size();
-    for (std::size_t i = 0; i < facts.size(); ++i) {
-      if (!used[i] && facts[i].start_crc == facts[at].end_crc) next = i;
-    }
-    at = next;
-  }
-  if (out.size() != facts.size()) return std::nullopt;
   const bool same = std::ranges::equal(out, facts, {}, {}, &SegmentFacts::name);
-  return same ? std::nullopt : std::optional(out);
+  return same || out.size() != facts.size() ? std::nullopt : std::optional(out);
 }
 
 /// Returns the consistent index of a database whose newest keys are unreadable, or 0.
-raft::Index index_of_corrupt_db(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+raft::Index index_of_corrupt_db(FileSystem& fs, const Evidence& e) {
   if (!e.db_is(DatabaseCondition::kCorrupt)) return raft::Index();
   tool::UnlockedFiles files(fs);
-  const auto db = recovery::last_readable_summary(files, dir.db);
+  const auto db = recovery::last_readable_summary(files, e.paths.db);
   return raft::Index(db ? db->meta.consistent_index : 0);
 }
 
-Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
-                          const std::vector<wal::SegmentName>& names,
+Result<Evidence> with_log(FileSystem& fs, const std::vector<wal::SegmentName>& names,
                           const std::function<void(std::uint64_t)>& progress, Evidence out) {
-  const raft::Index applied = index_of_corrupt_db(fs, dir, out);
+  const raft::Index applied = index_of_corrupt_db(fs, out);
+  const DataDir& dir = out.paths;
   out.synced = wal::read_sync_record(fs, dir.wal);
   wal::ScanOptions options{.progress = progress};
   // A member ignores a sync record that is older than the database, if the WAL is enough by itself.
-  if (out.synced && out.db && out.db->foreign)
-    options.salvage_from = raft::Index(out.db->meta.consistent_index);
+  if (out.synced && out.db && out.db->foreign) options.salvage_from = out.applied();
   recovery::WalSummary& summary = out;
   TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, names, options, false));
   const bool record_is_stale = recovery::salvage_without_record(summary).has_value();
@@ -136,7 +147,7 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
   // A member that holds lost writes has not accepted the leader's database, which lacks them.
   if (out.holds_lost_writes()) {
     std::erase_if(out.received_dbs, [&](raft::Index received) {
-      return std::ranges::count(out.marks, received, &raft::SnapshotMark::index) == 0;
+      return !std::ranges::contains(out.marks, received, &raft::SnapshotMark::index);
     });
   }
   for (const SegmentFacts& segment : out.segments) {
@@ -153,7 +164,7 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
 
 /// Whether a fault in the last segment has disappeared since the scan. A record that was being
 /// written during the scan is now complete, whereas corruption persists.
-bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+bool end_has_healed(FileSystem& fs, const Evidence& e) {
   const auto fault = std::ranges::find_if(
       e.faults, [&](const Fault& f) { return f.segment + 1 == e.segments.size() && f.begin > 0; });
   if (fault == e.faults.end() || fault->kind == FaultKind::kBadType ||
@@ -167,19 +178,55 @@ bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   bool stays = false;
   const ScanSink sink{
       [](const ScannedRecord&) {}, [&](const Fault& f) { stays |= f.begin <= fault->begin; }, {}};
-  return scan(fs, dir.wal, {e.segments.back().name}, sink) && !stays;
+  return scan(fs, e.paths.wal, {e.segments.back().name}, sink) && !stays;
 }
 
 /// Whether the database has advanced since it was read. If a member takes a snapshot after that
 /// read, the database wrongly appears to be older than the snapshot.
-bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
-  if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->meta.consistent_index)
-    return false;
-  const auto now = read_db(fs, dir.db);
+bool db_has_caught_up(FileSystem& fs, const Evidence& e) {
+  if (!e.db || e.marks.empty() || e.marks.back().index <= e.applied()) return false;
+  const auto now = read_db(fs, e.paths.db);
   return now && now->meta.consistent_index != e.db->meta.consistent_index;
 }
 
 }  // namespace
+
+bool is_fault_of_file(const Error& error) {
+  constexpr std::array kOfProcess = {ENOMEM, EMFILE, ENFILE, ESTALE, ETIMEDOUT, ENOTCONN, ENODEV};
+  return error.code != Code::kPermissionDenied &&
+         std::ranges::count(kOfProcess, error.sys_errno) == 0;
+}
+
+Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir) {
+  TRUSS_ASSIGN(const auto names, fs.list(dir));
+  std::vector<SnapFacts> out;
+  for (const std::string& name : names) {
+    const auto mark = snap::parse_snap_file_name(name);
+    if (!mark) continue;
+    SnapFacts facts{.name = name, .mark = *mark};
+    const auto read = read_into(fs, dir, facts);
+    if (!read && !is_fault_of_file(read.error())) return Unexpected(read.error());
+    facts.readable = read.has_value();
+    if (!read) facts.error = read.error().message;
+    out.push_back(std::move(facts));
+  }
+  std::ranges::sort(out, [](const auto& a, const auto& b) { return a.mark > b.mark; });
+  return out;
+}
+
+raft::Term Evidence::term_of(raft::Index index) const {
+  if (const auto* run = entries.find(index); run && run->term != raft::Term()) return run->term;
+  const auto mark = std::ranges::find(marks, index, &raft::SnapshotMark::index);
+  return mark != marks.end() ? mark->term : raft::Term();
+}
+
+Evidence Evidence::rolled_back() const {
+  Evidence out = *this;
+  out.db = examination.previous;
+  out.database = {DatabaseCondition::kReadable};
+  out.examination.mismatch.clear();  // It was found in the corrupt transaction.
+  return out;
+}
 
 Result<> check_no_lost_commit(const Evidence& evidence) {
   if (!evidence.holds_lost_writes()) return {};
@@ -188,6 +235,7 @@ Result<> check_no_lost_commit(const Evidence& evidence) {
 
 Result<Evidence> Directory::gather_without_wal() const {
   Evidence out;
+  out.paths = paths_;
   out.has_snap_dir = !paths_.snap.empty();
   out.has_data_dir = !paths_.data.empty();
   out.lost_data = !paths_.member.empty() && exists(*fs_, paths_.lost_data());
@@ -228,18 +276,14 @@ Result<Evidence> Directory::gather(const Progress& progress) const {
     // ahead of its `.snap` files. Reading the WAL last preserves that relation.
     TRUSS_ASSIGN(const Evidence beside, gather_without_wal());
     TRUSS_ASSIGN(const auto names, segments_of(*fs_, paths_.wal));
-    auto out = with_log(*fs_, paths_, names, progress.wal_bytes, beside);
+    auto out = with_log(*fs_, names, progress.wal_bytes, beside);
     // The sync record may describe a segment that a running member has just begun, and a running
     // replica may have purged the files from which its forecast began.
     const bool suspect =
-        out && (out->ends_before_sync || (out->replica && !out->replica->refusal.empty()));
+        !out || out->ends_before_sync || (out->replica && !out->replica->refusal.empty());
     if (suspect && segments_of(*fs_, paths_.wal).value_or(names) != names) continue;
-    const bool moved_on =
-        out ? end_has_healed(*fs_, paths_, *out) || db_has_caught_up(*fs_, paths_, *out)
-            : segments_of(*fs_, paths_.wal).value_or(names) != names;
-    if (moved_on) continue;
-    if (out && !out->replica)
-      out->full_volumes = find_full_volumes(*fs_, paths_, out->segments.back().path);
+    if (out && (end_has_healed(*fs_, *out) || db_has_caught_up(*fs_, *out))) continue;
+    if (out && !out->replica) out->full_volumes = find_full_volumes(*fs_, *out);
     return out;
   }
   return fail(

@@ -2,7 +2,6 @@
 #include <sys/statvfs.h>
 
 #include <algorithm>
-#include <optional>
 
 #include "truss/common/host_paths.h"
 #include "truss/common/log_text.h"
@@ -52,13 +51,14 @@ std::string FullVolume::text() const {
          binary_size_text(needed_bytes) + (lacks_inodes ? "; it has also run out of inodes" : "");
 }
 
-std::vector<FullVolume> find_full_volumes(FileSystem& fs, const DataDir& dir,
-                                          const std::string& last_segment) {
+std::vector<FullVolume> find_full_volumes(FileSystem& fs, const Evidence& evidence) {
+  const DataDir& dir = evidence.paths;
+  const SegmentFacts& last = evidence.segments.back();
   std::vector<FullVolume> full;
   if (!uses_host_paths(fs)) return full;
   // etcd preallocates the rest of its last segment, and the next segment as `0.tmp`.
   std::uint64_t wal_bytes =
-      unallocated_bytes(last_segment, fs.stat(last_segment).value_or(FileInfo()).size) +
+      unallocated_bytes(last.path, last.file_bytes) +
       unallocated_bytes(join_path(dir.wal, "0.tmp"), wal::Options().segment_bytes);
   const bool shared = device_of(dir.snap) == device_of(dir.wal);
   if (shared) wal_bytes += kDatabaseStartBytes;

@@ -1,9 +1,8 @@
 #include <algorithm>
 #include <optional>
-#include <set>
+#include <ranges>
 
 #include "number.h"
-#include "truss/schema/membership.h"
 #include "truss/waltool/evidence.h"
 
 // Each `*_mismatch` function below compares one file with the WAL. It returns the reason why they
@@ -16,18 +15,7 @@ namespace {
 using IdSet = std::set<std::uint64_t>;
 
 IdSet ids_in(const raft::ConfState& conf) {
-  IdSet out;
-  for (const raft::NodeId id : conf.voters) out.insert(id.value());
-  for (const raft::NodeId id : conf.learners) out.insert(id.value());
-  return out;
-}
-
-/// Returns the IDs of all members that the WAL mentions.
-IdSet ids_in_log(const Evidence& e) {
-  IdSet out = {e.identity->node_id.value()};
-  for (const ConfChangeAt& at : e.conf_changes) out.insert(at.change.node_id.value());
-  for (const auto& [index, conf] : e.mark_members) out.merge(ids_in(conf));
-  return out;
+  return {std::from_range, std::views::keys(member_ids(conf))};
 }
 
 bool db_knows_any(const schema::Summary& db, const IdSet& ids) {
@@ -40,17 +28,13 @@ bool db_knows_any(const schema::Summary& db, const IdSet& ids) {
 std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index, raft::Index commit) {
   for (const raft::SnapshotMark& snapshot : e.marks)
     if (snapshot.index == index && index > raft::Index(0)) return snapshot.term;
-  const auto* run = e.entries.find(index);
-  const bool sure =
-      run && run->kind == EntryKind::kGood && index <= commit && index > superseded_through(e);
-  return sure ? std::optional(run->term) : std::nullopt;
+  return index <= commit && index > superseded_through(e) ? e.good_term(index) : std::nullopt;
 }
 
 /// Returns true if a member has applied entries since the database was created or restored. Until
 /// then, a database restored by etcd 3.4 still holds the old cluster's members and term.
 bool db_has_run(const Evidence& e) {
-  return e.db && !e.db->membership.members.empty() &&
-         e.db->meta.consistent_index > founded_through(e).value();
+  return e.db && !e.db->membership.members.empty() && e.applied() > founded_through(e);
 }
 
 std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
@@ -69,8 +53,7 @@ std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
     return "the snapshot lists a member that the WAL never added";
   // If the database fits the WAL and has reached the newest snapshot, it must know at least one of
   // that snapshot's members.
-  const bool agreed = db_has_run(e) && at.value() <= e.db->meta.consistent_index &&
-                      db_knows_any(*e.db, ids_in_log(e));
+  const bool agreed = db_has_run(e) && at <= e.applied() && db_knows_any(*e.db, ids_in_log(e));
   const bool newest = !e.marks.empty() && e.marks.back() == snap.mark;
   return agreed && newest && !ids.empty() && !db_knows_any(*e.db, ids)
              ? "none of the snapshot's members appear in the database"
@@ -80,7 +63,7 @@ std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
 std::string db_term_mismatch(const Evidence& e) {
   // etcd 3.4 does not update the term in the database.
   if (!db_has_run(e) || e.db->meta.term == 0 || e.db->membership.cluster_version < "3.5") return {};
-  const raft::Index applied(e.db->meta.consistent_index);
+  const raft::Index applied = e.applied();
   // A repair that replaces the database commits the WAL's entries up to the applied one.
   const auto term = committed_term(e, applied, e.db_lost() ? applied : e.state.commit);
   if (!term || term->value() == e.db->meta.term) return {};
@@ -102,14 +85,20 @@ std::string db_members_mismatch(const Evidence& e) {
   });
   const bool removed = e.db->find_member(self) == nullptr && e.db->has_removed(self);
   // The WAL must contain the removal only if it has the entries that the database has applied.
-  const bool would_tell = e.entries.last().value() >= e.db->meta.consistent_index &&
-                          superseded_through(e).value() < e.db->meta.consistent_index;
+  const bool would_tell = e.entries.last() >= e.applied() && superseded_through(e) < e.applied();
   return removed && !logged && would_tell
              ? whose + ", which the database lists as removed although no WAL entry removes it"
              : "";
 }
 
 }  // namespace
+
+std::set<std::uint64_t> ids_in_log(const Evidence& e) {
+  IdSet out = {e.identity->node_id.value()};
+  for (const ConfChangeAt& at : e.conf_changes) out.insert(at.change.node_id.value());
+  for (const auto& [index, conf] : e.mark_members) out.merge(ids_in(conf));
+  return out;
+}
 
 raft::Index superseded_through(const Evidence& evidence) {
   raft::Index out{};

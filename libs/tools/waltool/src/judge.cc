@@ -234,12 +234,10 @@ std::optional<Judgement> judge_rollback(const Evidence& e, const Judgement& newe
   if (!e.examination.previous || e.holds_lost_writes() || (e.member && !e.member->opens) ||
       e.member_ends_at(Case::kNoCopy))
     return std::nullopt;
-  Evidence before = e;
-  before.db = e.examination.previous;
-  before.database = {DatabaseCondition::kReadable};
+  Evidence before = e.rolled_back();
   before.member.reset();
   before.lost_commit.clear();
-  before.examination.mismatch.clear();  // It was found in the corrupt transaction.
+
   Judgement out = judge_member(Ledger(before));
   out.repair.then_repairs_wal = out.verdict != Verdict::kClean;
   const bool only_way =
@@ -253,7 +251,7 @@ std::optional<Judgement> judge_rollback(const Evidence& e, const Judgement& newe
   out.why.insert(out.why.begin(),
                  {"the last database transaction is corrupt: " + e.database.error,
                   "the previous transaction is intact and includes entries up to " +
-                      std::to_string(before.db->meta.consistent_index) +
+                      std::to_string(before.applied().value()) +
                       ", and the WAL has the rest; a Truss member rolls back automatically at "
                       "startup, but etcd needs walctl repair"});
   return out;

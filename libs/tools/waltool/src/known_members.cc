@@ -4,15 +4,10 @@
 #include <set>
 
 #include "truss/cluster/member_json.h"
+#include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
 namespace {
-
-/// A flipped bit in an ordinary entry, or a fault without entries, hides no membership change.
-bool may_hide_change(const Fault& fault) {
-  return !fault.no_entries && (fault.kind != FaultKind::kBitFlip || fault.suspects.size() != 1 ||
-                               fault.suspects.front().conf_change);
-}
 
 void update_member(cluster::Member& member, const cluster::Member& newer) {
   if (!newer.name.empty()) member.name = newer.name;
@@ -35,7 +30,7 @@ class MemberSearch {
     const auto of_database = [](const Mismatch& mismatch) { return mismatch.snap.empty(); };
     if (!e_.db || std::ranges::any_of(mismatches_of(e_), of_database)) return;
     db_ = &*e_.db;
-    applied_ = raft::Index(db_->meta.consistent_index);
+    applied_ = e_.applied();
   }
 
   KnownMembers run() {

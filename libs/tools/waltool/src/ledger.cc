@@ -17,12 +17,11 @@ using raft::SnapshotMark;
 
 /// One flipped bit cannot hide both the type of an entry and the address in it.
 bool may_hide_addition(const Fault& fault, const cluster::Member& member) {
-  if (fault.no_entries) return false;
-  if (fault.kind != FaultKind::kBitFlip || fault.suspects.size() != 1) return true;
-  const Suspect& entry = fault.suspects.front();
-  return entry.conf_change || std::ranges::any_of(member.peer_urls, [&](const std::string& url) {
-           return entry.data.find(url) != std::string::npos;
-         });
+  const auto names_it = [&](const std::string& url) {
+    return fault.suspects.front().data.contains(url);
+  };
+  return may_hide_change(fault) ||
+         (!fault.no_entries && std::ranges::any_of(member.peer_urls, names_it));
 }
 
 /// Whether `fault` may have destroyed entries of which neither the sync record nor the name of a
@@ -49,15 +48,10 @@ bool reaches_beyond(const Evidence& e, const Fault& fault, Index kept) {
 
 }  // namespace
 
-bool contradicts_entry(const Evidence& e, SnapshotMark snapshot) {
-  const auto* run = e.entries.find(snapshot.index);
-  return run != nullptr && run->kind == EntryKind::kGood && run->term != snapshot.term;
-}
-
 SnapshotMark overruling_mark(const Evidence& e, Index committed) {
   SnapshotMark out;
   for (const SnapshotMark& snapshot : e.marks) {
-    if (snapshot.index > out.index && snapshot.index <= committed && contradicts_entry(e, snapshot))
+    if (snapshot.index > out.index && snapshot.index <= committed && e.contradicts(snapshot))
       out = snapshot;
   }
   return out;
@@ -76,7 +70,7 @@ bool is_alone_with_corrupt_end(const Evidence& e, const Judgement& judgement) {
          known_members(e, judgement.former_members).other_voters() == 0;
 }
 
-Ledger::Ledger(const Evidence& evidence) : e(evidence), has_state(e.db && !e.db_lost()) {
+Ledger::Ledger(const Evidence& evidence) : e(evidence), has_state(e.has_usable_db()) {
   found.refusal = refusal_of(e);
   found.mismatches = mismatches_of(e);
   find_starting_point();
@@ -98,7 +92,7 @@ bool Ledger::can_trim() const {
 void Ledger::find_starting_point() {
   const Bootstrap bootstrap = bootstrap_of(e);
   if (const Start start = start_of(e, bootstrap); start.received_db) received = start.snapshot;
-  applied = std::max(Index(has_state ? e.db->meta.consistent_index : 0), received.index);
+  applied = std::max(has_state ? e.applied() : Index(), received.index);
   const auto file = std::ranges::find_if(e.snaps, [this](const SnapFacts& s) {
     return s.readable && !s.bare && s.mark.index <= applied;
   });
@@ -152,14 +146,12 @@ bool Ledger::is_usable(const SnapFacts& file) const {
   if (!file.readable) return false;
   // A file that is ahead of everything else is a leftover if the member starts without it.
   const bool member_ignores_it =
-      e.member && e.member->outcome <= Outcome::kRepairs && found.mismatches.empty() &&
+      e.member_starts() && found.mismatches.empty() &&
       file.mark.index > std::max({e.entries.last(), e.state.commit, applied}) &&
       std::ranges::count(e.marks, file.mark) == 0;
   if (!member_ignores_it) return true;
   // Terms never decrease, so a later snapshot of an earlier term belongs to another history.
-  const auto* last = e.entries.find(e.entries.last());
-  if (last != nullptr && last->kind == EntryKind::kGood && file.mark.term < last->term)
-    return false;
+  if (file.mark.term < e.good_term(e.entries.last())) return false;
   // Only the sync record can show that a fault does not hide the entries of that snapshot.
   const bool record_confirms_end = e.synced && e.synced->log.last_index <= e.entries.last();
   if (!e.faults.empty() && !record_confirms_end) return true;
@@ -175,10 +167,10 @@ void Ledger::find_committed() {
   };
   prove(e.state.commit, "hard state");
   for (const SnapshotMark& mark : e.marks)
-    if (!contradicts_entry(e, mark)) prove(mark.index, "snapshot record");
+    if (!e.contradicts(mark)) prove(mark.index, "snapshot record");
   for (const SnapFacts& file : e.snaps)
-    if (is_usable(file) && !contradicts_entry(e, file.mark)) prove(file.mark.index, ".snap");
-  if (e.db) prove(Index(e.db->meta.consistent_index), "db");
+    if (is_usable(file) && !e.contradicts(file.mark)) prove(file.mark.index, ".snap");
+  prove(e.applied(), "db");
   found.needed = std::max(found.committed, e.synced_through);
 }
 
@@ -281,7 +273,7 @@ std::vector<std::string> Ledger::find_uncertainty() {
         "walctl reached its search limit while looking for valid records after the corrupt "
         "region, so more records may exist"};
   if (missing && e.database.goes_unnoticed() && e.faults.empty() && e.db &&
-      (found.lost.empty() || found.lost.back().last.value() <= e.db->meta.consistent_index)) {
+      (found.lost.empty() || found.lost.back().last <= e.applied())) {
     found.lost.clear();  // A database that loads has applied these entries.
     return {"the WAL is intact, but does not reach back far enough to rebuild the database"};
   }
@@ -297,8 +289,7 @@ std::vector<std::string> Ledger::find_uncertainty() {
     return {
         "the end of the WAL is corrupt or missing, no crash explains that, and no other member "
         "has a copy, so acknowledged writes may be lost"};
-  if (e.db_is(DatabaseCondition::kWrongValues) &&
-      std::ranges::any_of(e.conf_changes, is_forced, &ConfChangeAt::change))
+  if (e.db_is(DatabaseCondition::kWrongValues) && e.was_forced())
     return {
         "the WAL cannot replace the database, because it may lack the last writes before "
         "--force-new-cluster"};

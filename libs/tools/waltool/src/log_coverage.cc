@@ -7,19 +7,13 @@ namespace {
 
 constexpr std::size_t kMaxListedFaults = 10;
 
-bool lies_in_one_segment(wal::inspect::FaultKind kind) {
-  using Kind = wal::inspect::FaultKind;
-  return kind != Kind::kMissingSegment && kind != Kind::kReorderedSegment &&
-         kind != Kind::kBrokenChain && kind != Kind::kMissingEntries;
-}
-
 Result<> add_faults_of(FileSystem& fs, const std::string& dir, const wal::SegmentName& name,
                        LogCoverage& coverage) {
   const std::vector names = {name};
-  const auto add = [&](const wal::inspect::Fault& fault) {
+  const auto add = [&](const Fault& fault) {
     if (lies_in_one_segment(fault.kind)) coverage.add_fault(names, fault);
   };
-  TRUSS_TRY(wal::inspect::scan(fs, dir, names, {[](const auto&) {}, add, {}}));
+  TRUSS_TRY(scan(fs, dir, names, {[](const auto&) {}, add, {}}));
   return {};
 }
 
@@ -36,8 +30,7 @@ void LogCoverage::add_request(raft::Index index, OperationKind kind) {
   if (kind == OperationKind::kUnknown && undecodable_++ == 0) first_undecodable_ = index;
 }
 
-void LogCoverage::add_fault(const std::vector<wal::SegmentName>& names,
-                            const wal::inspect::Fault& fault) {
+void LogCoverage::add_fault(const std::vector<wal::SegmentName>& names, const Fault& fault) {
   if (faults_.size() == kMaxListedFaults) {
     ++unlisted_faults_;
     return;
@@ -49,14 +42,13 @@ void LogCoverage::add_fault(const std::vector<wal::SegmentName>& names,
 }
 
 Result<> LogCoverage::scan_newest_segment(FileSystem& fs, const std::string& dir) {
-  TRUSS_ASSIGN(const auto names, wal::inspect::segments_of(fs, dir));
+  TRUSS_ASSIGN(const auto names, segments_of(fs, dir));
   return add_faults_of(fs, dir, names.back(), *this);
 }
 
 /// A write in progress looks like a fault, so this keeps only the faults that a second scan finds.
 Result<> LogCoverage::drop_transient_faults(FileSystem& fs, const std::string& dir) {
-  std::erase_if(
-      faults_, [](const Place& place) { return place.kind == wal::inspect::FaultKind::kTornTail; });
+  std::erase_if(faults_, [](const Place& place) { return place.kind == FaultKind::kTornTail; });
   const auto doubtful = std::ranges::find_if(faults_, &Place::maybe_transient);
   if (doubtful == faults_.end()) return {};
   LogCoverage again;
@@ -71,15 +63,15 @@ Result<> LogCoverage::drop_transient_faults(FileSystem& fs, const std::string& d
 
 bool LogCoverage::complete() const {
   return undecodable_ == 0 && std::ranges::all_of(faults_, [](const Place& place) {
-           return place.kind == wal::inspect::FaultKind::kTornTail;
+           return place.kind == FaultKind::kTornTail;
          });
 }
 
 std::vector<std::string> LogCoverage::warnings() const {
   std::vector<std::string> out = notes_;
   for (const Place& place : faults_) {
-    out.push_back(place.segment.file_name() + ": " + wal::inspect::fault_name(place.kind) +
-                  " at offset " + std::to_string(place.offset) + ": " + place.detail);
+    out.push_back(place.segment.file_name() + ": " + fault_name(place.kind) + " at offset " +
+                  std::to_string(place.offset) + ": " + place.detail);
   }
   // A member that has received a snapshot has a gap without any corruption.
   if (gaps_ > 0)

@@ -4,10 +4,8 @@
 #include <utility>
 
 #include "number.h"
-#include "request.h"
 #include "truss/apply/v2_keys.h"
 #include "truss/snap/snapshotter.h"
-#include "truss/waltool/entries.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/operation.h"
@@ -22,23 +20,8 @@ Unexpected refuse_v2_keys(const std::string& finding) {
                   "or give them up with --v2-deprecation=write-only-drop-data");
 }
 
-/// Returns the index of the snapshot from which a member starts, unless that snapshot has v2 keys.
-Result<raft::Index> snapshot_without_v2_keys(FileSystem& fs, const DataDir& dir,
-                                             const Evidence& evidence) {
-  const raft::Index start = start_of(evidence, bootstrap_of(evidence)).snapshot.index;
-  for (const SnapFacts& file : evidence.snaps) {
-    if (file.mark.index < start) break;
-    // read_snaps() rates a file with v2 keys as unreadable.
-    if (file.readable) continue;
-    const auto snapshot = snap::read_snap_file(fs, dir.snap, file.mark);
-    if (snapshot && !apply::reject_v2_keys(*snapshot, ""))
-      return refuse_v2_keys(join_path(dir.snap, file.name) + ": this snapshot has v2 keys");
-  }
-  return start;
-}
-
 /// Counts the entries and writes that are lost if the WAL ends at the entry `kept`.
-Result<std::string> describe_discarded(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+Result<std::string> describe_discarded(FileSystem& fs, const Evidence& evidence,
                                        const Judgement& judgement, raft::Index kept) {
   const raft::Index known = std::max(judgement.needed, evidence.entries.last());
   if (known <= kept) {
@@ -48,7 +31,7 @@ Result<std::string> describe_discarded(FileSystem& fs, const DataDir& dir, const
   const std::uint64_t total = known.value() - kept.value();
   std::uint64_t unreadable = total;
   std::uint64_t writes = 0;
-  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+  TRUSS_TRY(each_entry(fs, evidence.paths, [&](const LogEntry& entry) {
     if (entry.index <= kept || entry.index > known || unreadable == 0) return true;
     --unreadable;
     const auto changes = [](const Touch& touch) { return touch.kind != OperationKind::kRange; };
@@ -68,7 +51,7 @@ Result<std::string> describe_discarded(FileSystem& fs, const DataDir& dir, const
 /// names a later commit. Lost writes can look the same, so judge() refuses that repair. This
 /// function judges only the records that such a member keeps.
 std::optional<Judgement> judge_as_torn(const Evidence& e) {
-  const bool starts = e.member && e.member->outcome <= Outcome::kRepairs;
+  const bool starts = e.member_starts();
   if ((!starts && !e.is_cut_without_database()) || e.faults.empty() || e.ends_before_sync ||
       (e.hole && e.hole->synced) || known_members(e).other_voters() > 0)
     return std::nullopt;
@@ -97,29 +80,35 @@ std::optional<Judgement> judge_as_torn(const Evidence& e) {
 
 }  // namespace
 
-Result<> check_no_v2_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                          raft::Index base) {
-  TRUSS_ASSIGN(const raft::Index snapshot, snapshot_without_v2_keys(fs, dir, evidence));
-  if (evidence.last_v2_of_key <= snapshot) return {};
-  Result<> status;
-  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index <= snapshot || entry.type != raft::EntryType::kNormal) return true;
-    if (entry.index > base) return false;
-    const LoggedRequest request = decode_request(entry.data);
+Result<> check_no_v2_keys(FileSystem& fs, const Evidence& evidence, raft::Index base) {
+  const DataDir& dir = evidence.paths;
+  const raft::Index start = start_of(evidence, bootstrap_of(evidence)).snapshot.index;
+  for (const SnapFacts& file : evidence.snaps) {
+    // read_snaps() rates a file with v2 keys as unreadable.
+    if (file.mark.index < start || file.readable) continue;
+    const auto snapshot = snap::read_snap_file(fs, dir.snap, file.mark);
+    if (snapshot && !apply::reject_v2_keys(*snapshot, ""))
+      return refuse_v2_keys(join_path(dir.snap, file.name) + ": this snapshot has v2 keys");
+  }
+  if (evidence.last_v2_of_key <= start) return {};
+  std::string key;
+  const auto writes_key = [&](const LogEntry& entry) {
+    const LoggedRequest request = entry.index <= base ? entry.request() : LoggedRequest();
     const auto* legacy = std::get_if<apply::LegacyRequest>(&request);
-    if (legacy != nullptr && apply::writes_v2_key(*legacy))
-      status = refuse_v2_keys(dir.wal + ": entry " + number(entry.index) + " writes the v2 key " +
-                              truss::quoted(legacy->path));
-    return status.has_value();
-  }));
-  return status;
+    if (legacy != nullptr) key = legacy->path;
+    return legacy != nullptr && apply::writes_v2_key(*legacy);
+  };
+  TRUSS_ASSIGN(const raft::Index found, find_entry(fs, dir, start, writes_key));
+  if (found == raft::Index()) return {};
+  return refuse_v2_keys(dir.wal + ": entry " + number(found) + " writes the v2 key " +
+                        truss::quoted(key));
 }
 
-Result<std::string> plan_discard(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                 bool drop_v2_keys, Judgement& judgement) {
+Result<std::string> plan_discard(FileSystem& fs, const Evidence& evidence, bool drop_v2_keys,
+                                 Judgement& judgement) {
   if (judgement.repair.end_loss == EndLoss::kUnrecorded) {
     judgement.repair.end_loss = EndLoss::kNone;
-    return describe_discarded(fs, dir, evidence, judgement, judgement.repair.last);
+    return describe_discarded(fs, evidence, judgement, judgement.repair.last);
   }
   if (judgement.repair.kind != RepairKind::kRefused || !judgement.mismatches.empty())
     return std::string();
@@ -130,16 +119,16 @@ Result<std::string> plan_discard(FileSystem& fs, const DataDir& dir, const Evide
       torn && (!may_force || evidence.faults.front().resumed)) {
     torn->verdict = judgement.verdict;
     const Judgement refused = std::exchange(judgement, *std::move(torn));
-    return describe_discarded(fs, dir, evidence, refused, judgement.repair.last);
+    return describe_discarded(fs, evidence, refused, judgement.repair.last);
   }
   const auto forced =
-      may_force ? forecast_member(fs, dir, evidence, {true, drop_v2_keys}) : std::nullopt;
+      may_force ? forecast_member(fs, evidence, {true, drop_v2_keys}) : std::nullopt;
   if (!forced) return std::string();
   if (forced->outcome == Outcome::kRefuses) return fail(Code::kFailedPrecondition, forced->detail);
   judgement.repair.kind = RepairKind::kRecover;
   // The refusal names no entry if a salvage keeps more, and the forced start names none if it only
   // cuts off a torn end.
-  return describe_discarded(fs, dir, evidence, judgement,
+  return describe_discarded(fs, evidence, judgement,
                             std::max(evidence.member->last_index, forced->last_index));
 }
 

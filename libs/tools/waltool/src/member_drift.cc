@@ -2,12 +2,8 @@
 
 #include <algorithm>
 
-#include "db_members.h"
-#include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/json_writer.h"
-#include "truss/schema/membership.h"
-#include "truss/schema/meta.h"
 #include "truss/waltool/repair.h"
 
 // "Drift" is a difference between the database's member list and the membership according to the
@@ -21,8 +17,8 @@ namespace {
 MemberIds possible_members(const Evidence& e, const SnapFacts& snap) {
   MemberIds out = member_ids(snap.conf_state);
   for (const auto& [index, change] : e.conf_changes) {
-    const bool pending_removal = change.type == raft::ConfChangeType::kRemoveNode &&
-                                 index.value() > e.db->meta.consistent_index;
+    const bool pending_removal =
+        change.type == raft::ConfChangeType::kRemoveNode && index > e.applied();
     if (index > snap.mark.index && !pending_removal) cluster::replay_change(change, out);
   }
   return out;
@@ -46,45 +42,13 @@ void find_unlisted(const Evidence& e, const SnapFacts& snap, const MemberIds& po
   }
 }
 
-DbMembers corrected(DbMembers stored, std::vector<cluster::Member> members,
-                    const MemberDrift& drift) {
-  std::erase_if(members, [&](const cluster::Member& m) {
-    return std::ranges::count(drift.gone, m.id.value()) > 0;
-  });
-  members.insert(members.end(), drift.missing.begin(), drift.missing.end());
-  std::ranges::sort(members, {}, &cluster::Member::id);
-  schema::ConfState conf;
-  stored.members.clear();
-  for (cluster::Member& member : members) {
-    const std::string key = schema::member_key(member.id);
-    if (std::ranges::count(drift.promoted, member.id.value()) > 0) member.is_learner = false;
-    stored.members.emplace_back(key, cluster::member_json(member));
-    std::erase_if(stored.removed, [&](const auto& pair) { return pair.first == key; });
-    (member.is_learner ? conf.learners : conf.voters).push_back(member.id.value());
-  }
-  if (stored.conf_state) stored.conf_state = schema::encode_conf_state(conf);
-  return stored;
-}
-
-Result<std::string> back_up_member_list(FileSystem& fs, tool::Names& names, const DataDir& dir,
-                                        const std::vector<cluster::Member>& members) {
-  std::string path = free_name(fs, dir.replaced_members());
-  TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true, .create = true, .exclusive = true}));
-  TRUSS_TRY(file->pwrite(cluster::members_json(members), 0));
-  TRUSS_TRY(names.keep_owner(dir.db, path));
-  TRUSS_TRY(file->sync());
-  TRUSS_TRY(fs.sync_dir(parent_path(path)));
-  return path;
-}
-
 }  // namespace
 
 MemberDrift member_drift(const Evidence& e) {
   MemberDrift out;
-  if (!e.db || e.db_lost() || e.segments.empty() || !mismatches_of(e).empty()) return out;
+  if (!e.has_usable_db() || e.segments.empty() || !mismatches_of(e).empty()) return out;
   const Start start = start_of(e, Bootstrap::kSnapFiles);
-  const raft::Index needed =
-      std::max({e.entries.last(), e.state.commit, raft::Index(e.db->meta.consistent_index)});
+  const raft::Index needed = std::max({e.entries.last(), e.state.commit, e.applied()});
   // Drift is provable only if etcd would start on this database, and the WAL has no gap.
   if (!start.refusal.empty() || start.received_db ||
       e.entries.good_through(start.snapshot.index) < needed)
@@ -116,17 +80,26 @@ std::string drift_text(const Evidence& evidence, const MemberDrift& drift) {
   return out;
 }
 
-Result<std::string> correct_member_list(FileSystem& fs, tool::Names& names, Process& process,
-                                        const DataDir& dir, const MemberDrift& drift) {
-  TRUSS_ASSIGN(const auto db,
-               bolt::DB::open(fs, dir.db, {.low_memory = true, .page_checksums = false},
-                              [&](std::string_view why) { process.fatal(why); }));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_ASSIGN(const DbMembers stored, read_db_members(tx));
-  TRUSS_ASSIGN(const schema::Membership listed, schema::read_membership(tx));
-  TRUSS_ASSIGN(std::string kept, back_up_member_list(fs, names, dir, listed.members));
-  TRUSS_TRY(write_db_members(tx, corrected(stored, listed.members, drift)));
-  TRUSS_TRY(tx.commit());
+Result<std::string> correct_member_list(const Services& env, const DataDir& dir,
+                                        const MemberDrift& drift) {
+  TRUSS_ASSIGN(OpenDb db, OpenDb::edit(env.fs, dir.db, &env.process));
+  TRUSS_ASSIGN(schema::Membership listed, schema::read_membership(db.tx));
+  std::vector<cluster::Member>& members = listed.members;
+  std::string kept = free_name(env.fs, dir.replaced_members());
+  TRUSS_ASSIGN(const auto file,
+               env.fs.open(kept, {.write = true, .create = true, .exclusive = true}));
+  TRUSS_TRY(file->pwrite(cluster::members_json(members), 0));
+  TRUSS_TRY(env.names.keep_owner(dir.db, kept));
+  TRUSS_TRY(file->sync());
+  TRUSS_TRY(env.fs.sync_dir(parent_path(kept)));
+
+  std::erase_if(members,
+                [&](auto& one) { return std::ranges::contains(drift.gone, one.id.value()); });
+  members.append_range(drift.missing);
+  std::ranges::sort(members, {}, &cluster::Member::id);
+  for (cluster::Member& member : members)
+    if (std::ranges::contains(drift.promoted, member.id.value())) member.is_learner = false;
+  TRUSS_TRY(db.commit_members(members, {}));
   return kept;
 }
 

@@ -3,13 +3,10 @@
 #include <utility>
 
 #include "number.h"
-#include "truss/bolt/bolt.h"
 #include "truss/cluster/release.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/parse_number.h"
-#include "truss/schema/buckets.h"
 #include "truss/tool/next.h"
-#include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
 
@@ -31,18 +28,13 @@ Result<unsigned> stored_minor(const schema::Summary& db) {
 }
 
 /// The first entry that only 3.6 and later know, behind the newest snapshot.
-Result<raft::Index> first_too_new(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
+Result<raft::Index> first_too_new(FileSystem& fs, const Evidence& evidence) {
   raft::Index snapshot{};
   for (const SnapFacts& snap : evidence.snaps)
     if (snap.readable) snapshot = std::max(snapshot, snap.mark.index);
-  raft::Index found{};
-  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index <= snapshot || entry.type != raft::EntryType::kNormal) return true;
-    if (decode_operation(entry.type, entry.data).name != "downgrade_version_test") return true;
-    found = entry.index;
-    return false;
-  }));
-  return found;
+  return find_entry(fs, evidence.paths, snapshot, [](const LogEntry& entry) {
+    return decode_operation(entry.type, entry.data).name == "downgrade_version_test";
+  });
 }
 
 constexpr const char* kTakeSnapshot =
@@ -60,7 +52,7 @@ std::string version_obstacle(unsigned minor, const Evidence& e) {
   const auto snap = std::ranges::find(e.snaps, start, &SnapFacts::mark);
   std::string agreed = e.db->membership.cluster_version;
   bool replayed = is_newer(agreed) || (snap != e.snaps.end() && is_newer(snap->version));
-  raft::Index agreed_at(e.db->meta.consistent_index);
+  raft::Index agreed_at = e.applied();
   for (const auto& [version, index] : e.versions) {
     replayed = replayed || (index > start.index && is_newer(version));
     if (index > agreed_at) std::tie(agreed, agreed_at) = std::tie(version, index);
@@ -90,15 +82,15 @@ std::string obstacle_to(unsigned minor, const Evidence& e) {
 
 }  // namespace
 
-Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                 unsigned to_minor) {
+Result<Migration> plan_migration(FileSystem& fs, const Evidence& evidence, unsigned to_minor) {
   if (!evidence.db)
-    return fail(Code::kFailedPrecondition,
-                evidence.db_lost()
-                    ? "cannot read the database: " + evidence.database.error
-                    : "the data directory has no database yet: start the member once with the "
-                      "release that wrote the WAL",
-                evidence.db_lost() ? Suggestion() : tool::suggest({"walctl", "info", dir.wal}));
+    return fail(
+        Code::kFailedPrecondition,
+        evidence.db_lost()
+            ? "cannot read the database: " + evidence.database.error
+            : "the data directory has no database yet: start the member once with the "
+              "release that wrote the WAL",
+        evidence.db_lost() ? Suggestion() : tool::suggest({"walctl", "info", evidence.paths.wal}));
   Migration out{.to_minor = to_minor};
   TRUSS_ASSIGN(out.from_minor, stored_minor(*evidence.db));
   if (out.from_minor < kFirstStored - 1 && to_minor >= kFirstStored) {
@@ -109,28 +101,21 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
   }
   out.obstacle = obstacle_to(to_minor, evidence);
   if (out.obstacle.empty() && to_minor < kFirstStored) {
-    TRUSS_ASSIGN(const raft::Index too_new, first_too_new(fs, dir, evidence));
+    TRUSS_ASSIGN(const raft::Index too_new, first_too_new(fs, evidence));
     if (too_new > raft::Index())
       out.obstacle = "it cannot read WAL entry " + number(too_new) + kTakeSnapshot;
   }
   return out;
 }
 
-Result<> migrate(FileSystem& fs, Process& process, const DataDir& dir, const Migration& migration) {
-  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  TRUSS_ASSIGN(const auto db,
-               bolt::DB::open(fs, dir.db, {.low_memory = true, .page_checksums = false},
-                              [&](std::string_view why) { process.fatal(why); }));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_ASSIGN(bolt::Bucket meta,
-               tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kMeta)));
-  if (migration.to_minor < kFirstStored) {
-    TRUSS_TRY(meta.remove(schema::kStorageVersionKey));
-  } else {
-    TRUSS_TRY(
-        meta.put(schema::kStorageVersionKey, "3." + std::to_string(migration.to_minor) + ".0"));
-  }
-  return tx.commit();
+Result<> migrate(const Services& env, const DataDir& dir, const Migration& migration) {
+  TRUSS_ASSIGN(const LogLock lock, LogLock::take(env.fs, dir));
+  TRUSS_ASSIGN(OpenDb db, OpenDb::edit(env.fs, dir.db, &env.process));
+  TRUSS_ASSIGN(bolt::Bucket meta, db.make(BucketId::kMeta));
+  const std::string version = "3." + std::to_string(migration.to_minor) + ".0";
+  TRUSS_TRY(migration.to_minor < kFirstStored ? meta.remove(schema::kStorageVersionKey)
+                                              : meta.put(schema::kStorageVersionKey, version));
+  return db.tx.commit();
 }
 
 }  // namespace truss::waltool

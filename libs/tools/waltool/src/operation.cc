@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 
 #include "truss/apply/log_request.h"
 #include "truss/apply/proposal.h"
@@ -46,18 +47,18 @@ Touch touch_of(const mvcc::RangeRequest& r) {
 }
 
 void add_touches(const mvcc::TxnRequest& txn, std::vector<Touch>& out) {
-  for (const auto* branch : {&txn.success, &txn.failure}) {
-    for (const mvcc::RequestOp& op : *branch) {
-      std::visit(
-          [&](const auto& request) {
-            using T = std::decay_t<decltype(request)>;
-            if constexpr (std::is_same_v<T, mvcc::TxnRequest>) {
-              add_touches(request, out);
-            } else if constexpr (!std::is_same_v<T, std::monostate>) {
-              out.push_back(touch_of(request));
-            }
-          },
-          op.op);
+  for (const bool success : {true, false}) {
+    const std::size_t first = out.size();
+    for (const mvcc::RequestOp& op : success ? txn.success : txn.failure) {
+      const auto add = [&](const auto& request) {
+        if constexpr (requires { request.compare; }) add_touches(request, out);
+        if constexpr (requires { request.key; }) out.push_back(touch_of(request));
+      };
+      std::visit(add, op.op);
+    }
+    for (Touch& touch : std::span(out).subspan(first)) {
+      touch.on_success = success;
+      touch.reachable &= success || !txn.compare.empty();
     }
   }
 }
@@ -183,26 +184,22 @@ struct Describer {
   Operation& out;
 };
 
-Operation normal_entry(ByteView data) {
-  Operation out;
-  if (const auto request = apply::decode_log_request(data)) {
-    out.internal = !request->is_bare;
-    std::visit(Describer{out}, request->op);
-    if (out.kind != OperationKind::kUnknown) {
-      out.id = request->id;
-      out.user = request->by.user;
-      return out;
-    }
+void describe_request(ByteView data, Operation& out) {
+  const auto request = apply::decode_log_request(data);
+  if (request) std::visit(Describer{out}, request->op);
+  out.internal = request && !request->is_bare;
+  if (out.kind == OperationKind::kUnknown) {
+    out.text = "undecodable entry of " + std::to_string(data.size()) + " B";
+    return;
   }
-  out.text = "undecodable entry of " + std::to_string(data.size()) + " B";
-  return out;
+  out.id = request->id;
+  out.user = request->by.user;
 }
 
-Operation conf_change(ByteView data) {
-  Operation out;
+void describe_conf_change(ByteView data, Operation& out) {
   const auto change = raft::decode_conf_change(data);
   out.text = "undecodable membership change";
-  if (!change) return out;
+  if (!change) return;
   constexpr std::array kMethods = {"ConfChangeAddNode", "ConfChangeRemoveNode",
                                    "ConfChangeUpdateNode", "ConfChangeAddLearnerNode"};
   out.kind = OperationKind::kConfChange;
@@ -210,7 +207,6 @@ Operation conf_change(ByteView data) {
   out.text = std::string("method=") + kMethods.at(static_cast<std::size_t>(change->type)) +
              " id=" + cluster::id_text(change->node_id);
   if (!change->context.empty()) out.text += " context=" + truss::quoted(change->context.view());
-  return out;
 }
 
 }  // namespace
@@ -226,7 +222,7 @@ std::string operation_name(OperationKind kind) {
 Operation decode_operation(raft::EntryType type, ByteView data) {
   Operation out;
   if (type == raft::EntryType::kConfChange) {
-    out = conf_change(data);
+    describe_conf_change(data, out);
   } else if (type == raft::EntryType::kConfChangeV2) {
     out.kind = OperationKind::kConfChange;
     out.text = "ConfChangeV2";
@@ -235,7 +231,7 @@ Operation decode_operation(raft::EntryType type, ByteView data) {
     out.internal = true;
     out.text = "a new leader's empty entry";
   } else {
-    out = normal_entry(data);
+    describe_request(data, out);
   }
   if (out.name.empty()) out.name = operation_name(out.kind);
   return out;

@@ -1,39 +1,9 @@
 #include "truss/waltool/readable_requests.h"
 
-#include <utility>
-
-#include "request.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/log_coverage.h"
 
 namespace truss::waltool {
-namespace {
-
-struct WritesToKey {
-  void operator()(const mvcc::PutRequest& put) {
-    if (put.key == key && !put.ignore_value) found.emplace_back(put.value);
-  }
-  void operator()(const mvcc::DeleteRangeRequest& range) {
-    const bool below_end = range.range_end == ByteView("\0", 1) || key < range.range_end;
-    if (range.range_end.empty() ? key == range.key : key >= range.key && below_end)
-      found.emplace_back();
-  }
-  void operator()(const mvcc::TxnRequest& txn) {
-    // The branch is known only for the outermost transaction, so nested ones include both.
-    const display::Branch ran = std::exchange(branch, display::Branch::kUnknown);
-    if (ran != display::Branch::kElse)
-      for (const mvcc::RequestOp& request : txn.success) std::visit(*this, request.op);
-    if (ran != display::Branch::kThen && !txn.compare.empty())
-      for (const mvcc::RequestOp& request : txn.failure) std::visit(*this, request.op);
-  }
-  void operator()(const auto&) {}
-
-  ByteView key;
-  display::Branch branch;  ///< of the outermost transaction
-  std::vector<std::optional<ByteView>> found{};
-};
-
-}  // namespace
 
 display::Branch ReadableRequests::branch_of(const LogEntry& entry) {
   using display::Branch;
@@ -60,8 +30,8 @@ bool ReadableRequests::is_committed(const LogEntry& entry) {
 }
 
 std::optional<std::string> ReadableRequests::text(const LogEntry& entry) {
-  if (!shown_.readable || entry.type != raft::EntryType::kNormal) return std::nullopt;
-  const LoggedRequest request = decode_request(entry.data);
+  if (!shown_.readable) return std::nullopt;
+  const LoggedRequest request = entry.request();
   if (const auto* put = std::get_if<mvcc::PutRequest>(&request))
     return display::put_text(*put, shown_);
   if (const auto* txn = std::get_if<mvcc::TxnRequest>(&request))
@@ -70,16 +40,23 @@ std::optional<std::string> ReadableRequests::text(const LogEntry& entry) {
 }
 
 void ReadableRequests::write(JsonWriter& json, const LogEntry& entry) {
-  const LoggedRequest request = decode_request(entry.data);
+  const LoggedRequest request = entry.request();
   if (const auto* txn = std::get_if<mvcc::TxnRequest>(&request))
     display::write_transaction(json.key("txn"), *txn, branch_of(entry), shown_);
 }
 
 std::vector<std::optional<ByteView>> ReadableRequests::possible_writes(const LogEntry& entry,
                                                                        ByteView key) {
-  WritesToKey writes{key, branch_of(entry)};
-  if (writes.branch != display::Branch::kRejected) std::visit(writes, decode_request(entry.data));
-  return std::move(writes.found);
+  using enum display::Branch;
+  const display::Branch ran = branch_of(entry);
+  std::vector<std::optional<ByteView>> out;
+  for (const Touch& touch : decode_operation(entry.type, entry.data).touches) {
+    const bool may_run =
+        touch.reachable && (ran == kUnknown || ran == (touch.on_success ? kThen : kElse));
+    if (may_run && touch.writes(key) && !touch.keeps_value)
+      out.push_back(touch.kind == OperationKind::kPut ? std::optional(touch.value) : std::nullopt);
+  }
+  return out;
 }
 
 }  // namespace truss::waltool

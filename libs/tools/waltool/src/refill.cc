@@ -4,10 +4,10 @@
 
 #include "history/matching.h"
 #include "number.h"
-#include "replay_start.h"
 #include "truss/schema/key_value.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/value_check.h"
+#include "wal_replay.h"
 
 // refill() restores the missing records of a salvaged database from the member's WAL. It first
 // checks that the two belong together; `foreign` means that they do not seem to. restore_keys()
@@ -65,14 +65,13 @@ bool add_requests_of(const schema::RevisionRange& range, const history::History&
   return true;
 }
 
-/// Returns every key that may be lost, outdated or resurrected because `dir.db` has missing or
+/// Returns every key that may be lost, outdated or resurrected because the database has missing or
 /// wrong records in the revisions `lost`. That includes the keys of the entries that the database
 /// has yet to apply, whose compares may see those records. Returns nullopt if the WAL does not show
 /// what those revisions changed. *Errors:* kCorruption; I/O.
 Result<std::optional<std::set<std::string>>> keys_affected_by(
-    FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-    const std::vector<schema::RevisionRange>& lost) {
-  TRUSS_ASSIGN(history::History past, history::read_history(fs, dir, evidence));
+    FileSystem& fs, const Evidence& evidence, const std::vector<schema::RevisionRange>& lost) {
+  TRUSS_ASSIGN(history::History past, history::read_history(fs, evidence));
   if (past.newer_opaque) return std::nullopt;
   past.floor = INT64_MAX;  // Compares cannot be evaluated on incomplete records.
   const history::Matching matching(past);
@@ -84,20 +83,20 @@ Result<std::optional<std::set<std::string>>> keys_affected_by(
   }
   KeysOfWrites newer{past.keys};
   for (const history::Request& request : past.newer) newer.add(request);
-  TRUSS_TRY(old.read_names(fs, dir));
-  TRUSS_TRY(newer.read_names(fs, dir));
+  TRUSS_TRY(old.read_names(fs, evidence.paths));
+  TRUSS_TRY(newer.read_names(fs, evidence.paths));
 
-  TRUSS_TRY(
-      history::each_record(fs, dir.db, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
-        if (pair.value.empty()) return {};
-        TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
-        newer.expand(kv);
-        if (at.revision.main <= last_lost)
-          old.expand(kv);
-        else
-          old.keys.erase(std::string(kv.key));  // This record supersedes the lost ones.
-        return {};
-      }));
+  TRUSS_ASSIGN(OpenDb db, OpenDb::read(fs, evidence.paths.db));
+  TRUSS_TRY(db.each_record([&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+    if (pair.value.empty()) return {};
+    TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
+    newer.expand(kv);
+    if (at.revision.main <= last_lost)
+      old.expand(kv);
+    else
+      old.keys.erase(std::string(kv.key));  // This record supersedes the lost ones.
+    return {};
+  }));
   old.keys.merge(newer.keys);
   return std::optional(std::move(old.keys));
 }
@@ -106,9 +105,8 @@ Result<std::optional<std::set<std::string>>> keys_affected_by(
 Result<std::vector<schema::RevisionRange>> incomplete_revisions(FileSystem& fs,
                                                                 const std::string& path,
                                                                 const SalvageLosses& losses) {
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true, .low_memory = true}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  TRUSS_ASSIGN(auto missing, schema::missing_revisions(tx));
+  TRUSS_ASSIGN(OpenDb db, OpenDb::read(fs, path));
+  TRUSS_ASSIGN(auto missing, schema::missing_revisions(db.tx));
   missing.insert(missing.end(), losses.revisions.begin(), losses.revisions.end());
   return missing;
 }
@@ -132,17 +130,18 @@ void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
   }
 }
 
-/// Corrects values, replays the WAL, and determines which keys remain in doubt. `dir.db` is the
-/// salvaged database.
-Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                            RefillTarget target, bool foreign, SalvageLosses& losses) {
+/// Corrects values, replays the WAL, and determines which keys remain in doubt. `evidence`
+/// describes the salvaged database.
+Result<Refill> restore_keys(FileSystem& fs, const Evidence& evidence, RefillTarget target,
+                            bool foreign, SalvageLosses& losses) {
+  const DataDir& dir = evidence.paths;
   ValueCheck values{.unchecked = 1};  // Without a comparison, the values count as unchecked.
   // The result of a salvage without losses has the records that Directory has just compared.
   const auto& unchecked = evidence.examination.unchecked_values;
   if (!foreign && !losses.any && !evidence.db_lost() && unchecked) {
     values.unchecked = *unchecked;
   } else if (!foreign) {
-    values = compare_values(fs, dir, evidence).value_or(values);
+    values = compare_values(fs, evidence).value_or(values);
   }
   const std::string finding = !values.wrong.empty() ? values.message()
                               : losses.any          ? ""
@@ -162,10 +161,9 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
   }
   if (lacks_end) lost.push_back({evidence.db->revision, INT64_MAX});
   std::optional<std::set<std::string>> named;
-  if (!lost.empty()) named = keys_affected_by(fs, dir, evidence, lost).value_or(std::nullopt);
+  if (!lost.empty()) named = keys_affected_by(fs, evidence, lost).value_or(std::nullopt);
 
-  TRUSS_ASSIGN(Refill out,
-               replay_readable_ranges(fs, dir, evidence, target, foreign, corrupt, losses));
+  TRUSS_ASSIGN(Refill out, replay_readable_ranges(fs, evidence, target, foreign, corrupt, losses));
   if (!finding.empty()) out.damage.push_back(finding);
   out.all_values_checked = values.unchecked == 0;
   TRUSS_ASSIGN(lost, incomplete_revisions(fs, dir.db, losses));
@@ -202,11 +200,10 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                              own_wal + " and omit --wal-dir",
                   .unknown_keys = "the WAL belongs to another history"};
   }
-  DataDir salvaged = dir;
-  salvaged.db = db;
-  TRUSS_ASSIGN(Refill out, restore_keys(fs, salvaged, evidence, target, foreign, losses));
+  evidence.paths.db = db;
+  TRUSS_ASSIGN(Refill out, restore_keys(fs, evidence, target, foreign, losses));
   if (target == RefillTarget::kNewCluster)
-    note_lost_entries(evidence, std::max(out.last, Index(evidence.db->meta.consistent_index)), out);
+    note_lost_entries(evidence, std::max(out.last, evidence.applied()), out);
   if (foreign) {
     out.mismatch = mismatches.front().why;
     out.unknown_keys = "the WAL may belong to another history";

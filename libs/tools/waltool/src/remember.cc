@@ -1,12 +1,8 @@
 #include "truss/waltool/remember.h"
 
 #include <algorithm>
-#include <optional>
 
-#include "db_members.h"
 #include "number.h"
-#include "truss/bolt/bolt.h"
-#include "truss/cluster/member_json.h"
 #include "truss/cluster/recovery_rule.h"
 #include "truss/common/check.h"
 #include "truss/common/crc32c.h"
@@ -14,13 +10,8 @@
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/common/rename_over.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/membership.h"
-#include "truss/schema/records.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
-#include "truss/tool/unfinished.h"
-#include "truss/tool/unlocked_files.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/output_path.h"
 #include "truss/waltool/repair.h"
@@ -28,23 +19,6 @@
 
 namespace truss::waltool {
 namespace {
-
-/// Copies the member's database to `path`, applies the WAL entries up to `plan.last` to the copy,
-/// and raises its revision by `plan.bump_revision`. Returns the new revision.
-/// *Errors:* kCorruption if the WAL no longer matches `evidence`; those of apply::apply_offline()
-/// and apply::bump_database(). *Durability:* the copy's contents are on disk, but not its name.
-Result<std::int64_t> write_bumped_db(FileSystem& fs, Process& process, const DataDir& dir,
-                                     const Evidence& evidence, const RememberPlan& plan,
-                                     const std::string& path) {
-  const IndexRange unapplied{raft::Index(evidence.db->meta.consistent_index + 1), plan.last};
-  TRUSS_TRY(copy_and_sync(fs, dir.db, path));
-  ThreadRuntime runtime;
-  NullLogger logger;
-  const apply::OfflineDatabase db{runtime, fs, process, logger, path};
-  if (unapplied.first <= unapplied.last)
-    TRUSS_TRY(apply::apply_offline(db, entry_source(fs, dir, evidence, unapplied)));
-  return apply::bump_database(db, plan.bump_revision);
-}
 
 std::vector<std::string> undo_command(const DataDir& dir) {
   std::vector<std::string> out = {"walctl", "reset-members", "--undo", dir.remember_undo(),
@@ -76,71 +50,13 @@ bool sealed(FileSystem& fs, const std::string& dir) {
   return exists(fs, join_path(dir, kSealed.file_name()));
 }
 
-/// What is to be said of a log alone.
-struct LogFacts {
-  wal::Identity identity;
-  std::uint32_t end_crc = 0;
-};
-Result<LogFacts> facts_of(FileSystem& fs, const std::string& dir) {
-  TRUSS_ASSIGN(const Evidence evidence, Directory(fs, {dir, "", ""}).read());
-  if (!evidence.identity)
-    return fail(Code::kCorruption, dir +
-                                       ": cannot determine the member and cluster IDs, because no "
-                                       "METADATA record is readable in the WAL");
-  return LogFacts{*evidence.identity, evidence.segments.back().end_crc};
-}
-
-Result<std::unique_ptr<bolt::DB>> open_db(FileSystem& fs, Process& process,
-                                          const std::string& path) {
-  return bolt::DB::open(fs, path, {.low_memory = true, .page_checksums = false},
-                        [&process](std::string_view why) { process.fatal(why); });
-}
-
-Result<> put_members(bolt::DB& db, const DbMembers& members) {
-  TRUSS_ASSIGN(bolt::Tx tx, db.begin_write());
-  TRUSS_TRY(write_db_members(tx, members));
-  return tx.commit();
-}
-
-Suggestion another_token() {
-  return tool::suggest(tool::typed_with({"--initial-cluster-token", "again"}));
-}
-
-/// The ids of which the new members must not be: those here, and those that were removed.
-Result<> check_new(const wal::Identity& was, const NewCluster& cluster,
-                   const schema::Membership& old) {
-  if (was.cluster_id == cluster.id)
-    return fail(Code::kInvalidArgument,
-                "the new cluster would get the same ID as the current one (" + hex_id(cluster.id) +
-                    "); choose a different --initial-cluster-token",
-                another_token());
-  for (const cluster::Member& member : cluster.members) {
-    const auto same = [&](const auto& m) { return m.id == member.id; };
-    if (std::ranges::any_of(old.members, same) ||
-        std::ranges::find(old.removed, member.id) != old.removed.end())
-      return fail(Code::kInvalidArgument,
-                  "member ID " + hex_id(member.id.value()) +
-                      " would be given to a new member, but the old cluster already used that ID; "
-                      "choose a different --initial-cluster-token",
-                  another_token());
-  }
-  return {};
-}
-
-DbMembers db_members_of(const NewCluster& cluster, const schema::Membership& old,
-                        bool with_conf_state) {
-  DbMembers out;
-  schema::ConfState conf;
-  for (const cluster::Member& member : cluster.members) {
-    out.members.emplace_back(schema::member_key(member.id), cluster::member_json(member));
-    conf.voters.push_back(member.id.value());
-  }
-  for (const raft::NodeId id : old.removed)
-    out.removed.emplace_back(schema::member_key(id), std::string(schema::kRemovedValue));
-  for (const cluster::Member& member : old.members)
-    out.removed.emplace_back(schema::member_key(member.id), std::string(schema::kRemovedValue));
-  if (with_conf_state) out.conf_state = schema::encode_conf_state(conf);
-  return out;
+/// Reads a log alone, which must have an identity.
+Result<Evidence> read_log(FileSystem& fs, const std::string& dir) {
+  TRUSS_ASSIGN(Evidence log, Directory(fs, {dir, "", ""}).read());
+  if (log.identity) return log;
+  return fail(Code::kCorruption, dir +
+                                     ": cannot determine the member and cluster IDs, because no "
+                                     "METADATA record is readable in the WAL");
 }
 
 snap::V2Membership document_of(const NewCluster& cluster, const schema::Membership& old) {
@@ -154,12 +70,6 @@ snap::V2Membership document_of(const NewCluster& cluster, const schema::Membersh
   return out;
 }
 
-Result<> write_undo(FileSystem& fs, tool::Names& names, const DataDir& dir, const UndoFile& undo) {
-  const auto keep_owner = [&](const std::string& path) { return names.keep_owner(dir.db, path); };
-  return replace_file(fs, dir.remember_undo(), encode_undo(undo), {.before_commit = keep_owner});
-}
-
-/// Puts the `.snap` of that name aside, if there is one.
 std::string snap_path(const DataDir& dir, raft::SnapshotMark mark) {
   return join_path(dir.snap, snap::snap_file_name(mark));
 }
@@ -170,16 +80,6 @@ std::string new_db_path(const DataDir& dir) { return join_path(dir.snap, "db.rem
 
 Result<> remove_new_db(FileSystem& fs, const DataDir& dir) {
   return exists(fs, new_db_path(dir)) ? fs.remove(new_db_path(dir)) : Result<>();
-}
-
-Result<schema::Membership> membership_in(bolt::DB& db) {
-  TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
-  return schema::read_membership(tx);
-}
-
-Result<DbMembers> db_members_in(bolt::DB& db) {
-  TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
-  return read_db_members(tx);
 }
 
 /// `member/lost-data` concerns the old cluster. It is set aside under a name that follows from that
@@ -194,53 +94,29 @@ Result<> move_loss_marker(FileSystem& fs, const DataDir& dir, const UndoFile& un
 }
 
 /// What remember() has at hand.
-struct Work {
-  FileSystem& fs;
-  tool::Names& names;
-  Process& process;
-  const DataDir& dir;
+struct Work : Services {
   const Evidence& evidence;
   const RememberPlan& plan;
   const NewCluster& cluster;
+  const DataDir& dir = evidence.paths;
 
-  /// The new log beside the old one, sealed.
-  Result<NewLog> make_log(const raft::ConfState& conf) const {
-    TRUSS_ASSIGN(auto log, NewLog::create(fs, names, process, dir, {cluster.self, cluster.id},
-                                          plan.base, &conf, kSegmentBytes));
-    TRUSS_TRY(log.copy(evidence, plan.last, true));
-    TRUSS_TRY(log.finish(plan.state));
-    TRUSS_TRY(rename_first(fs, NewLog::path_of(dir), kOpen, kSealed));
-    return log;
-  }
-
-  Result<> put_snap(const snap::V2Membership& document, bool replaced) const {
-    const std::string path = snap_path(dir, plan.base);
-    if (replaced) TRUSS_TRY(rename_over(fs, path, aside(path)));
-    return save_snapshot(fs, names, dir, plan.base, document).transform([](const auto&) {});
-  }
-
-  /// Makes `db` a database of the new cluster. Returns the membership that it had.
-  Result<schema::Membership> change_members(bolt::DB& db) const {
-    TRUSS_ASSIGN(const DbMembers stored, db_members_in(db));
-    TRUSS_ASSIGN(schema::Membership old, membership_in(db));
-    TRUSS_TRY(put_members(db, db_members_of(cluster, old, stored.conf_state.has_value())));
-    return old;
-  }
-
-  /// The database that replaces the old one in a recovery with a revision bump.
-  struct NewDb {
-    schema::Membership old;
-    std::int64_t revision = 0;
-  };
-
-  Result<NewDb> make_db() const {
-    NewDb made;
+  /// Makes the database that replaces the old one in a recovery with a revision bump: a copy that
+  /// has applied the entries up to `plan.last`. Sets `old` to the membership that it then had, and
+  /// returns its new revision. *Durability:* the copy's contents are on disk, but not its name.
+  Result<std::int64_t> make_db(schema::Membership& old) const {
     const std::string path = new_db_path(dir);
-    TRUSS_ASSIGN(made.revision, write_bumped_db(fs, process, dir, evidence, plan, path));
-    TRUSS_ASSIGN(const auto db, open_db(fs, process, path));
-    TRUSS_ASSIGN(made.old, change_members(*db));
+    TRUSS_TRY(copy_and_sync(fs, dir.db, path));
+    ThreadRuntime runtime;
+    NullLogger logger;
+    const apply::OfflineDatabase offline{runtime, fs, process, logger, path};
+    if (const IndexRange unapplied{evidence.applied() + 1, plan.last}; unapplied.first <= plan.last)
+      TRUSS_TRY(apply::apply_offline(offline, entry_source(fs, evidence, unapplied)));
+    TRUSS_ASSIGN(const std::int64_t revision, apply::bump_database(offline, plan.bump_revision));
+    TRUSS_ASSIGN(OpenDb db, OpenDb::edit(fs, path, &process));
+    TRUSS_ASSIGN(old, schema::read_membership(db.tx));
+    TRUSS_TRY(db.commit_members(cluster.members, old.members));
     TRUSS_TRY(names.keep_owner(dir.db, path));
-    return made;
+    return revision;
   }
 
   Result<> replace_db(const std::string& kept) const {
@@ -252,44 +128,49 @@ struct Work {
 
   /// Returns the lines to report in addition to the planned steps.
   Result<std::vector<std::string>> run() const {
-    TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
-    UndoFile undo;
-    undo.was = *evidence.identity;
-    undo.now = {cluster.self, cluster.id};
-    undo.base = plan.base;
-    undo.replaced_snap = exists(fs, snap_path(dir, plan.base));
-    TRUSS_ASSIGN(undo.members, db_members_in(*db));
-    TRUSS_ASSIGN(const schema::Membership old, membership_in(*db));
-    const tool::Unfinished unfinished(new_db_path(dir));
-    std::optional<NewDb> new_db;
-    if (plan.bump_revision > 0) {
-      TRUSS_ASSIGN(new_db, make_db());
-      undo.kept_db = base_name(free_name(fs, dir.db + ".remembered"));
-    }
-    raft::ConfState conf;
-    for (const cluster::Member& member : cluster.members) conf.voters.push_back(member.id);
-    TRUSS_ASSIGN(auto log, make_log(conf));
-    TRUSS_ASSIGN(const LogFacts facts, facts_of(fs, NewLog::path_of(dir)));
-    undo.end_crc = facts.end_crc;
-    const tool::InterruptGuard steps;
+    TRUSS_ASSIGN(OpenDb db, OpenDb::edit(fs, dir.db, &process));
+    const std::string snap = snap_path(dir, plan.base);
     const std::string kept = free_name(fs, dir.wal + ".remembered");
-    const std::string kept_db = join_path(dir.snap, undo.kept_db);
-    undo.kept = base_name(kept);
-    TRUSS_TRY(write_undo(fs, names, dir, undo));
-    TRUSS_TRY(log.put_in_place(kept));
+    const std::string kept_db = free_name(fs, dir.db + ".remembered");
+    UndoFile undo{*evidence.identity,
+                  {cluster.self, cluster.id},
+                  base_name(kept),
+                  plan.base,
+                  exists(fs, snap)};
+    TRUSS_ASSIGN(undo.members, db.members());
+    TRUSS_ASSIGN(schema::Membership old, schema::read_membership(db.tx));
+    std::vector<std::string> lines = {"kept: " + kept};
+    const tool::Unfinished unfinished_db(new_db_path(dir));
+    if (plan.bump_revision > 0) {
+      TRUSS_ASSIGN(const std::int64_t revision, make_db(old));
+      undo.kept_db = base_name(kept_db);
+      lines = {"revision: " + std::to_string(revision), "kept: " + kept, "kept: " + kept_db};
+    }
+    const wal::SnapshotRecord base{plan.base, cluster::conf_state_of(cluster.members)};
+    const NewLog log{undo.now, base, plan.last, plan.state, kSegmentBytes, true};
+    TRUSS_ASSIGN(const tool::Unfinished unfinished_log, log.write(*this, evidence));
+    TRUSS_TRY(rename_first(fs, NewLog::path_of(dir), kOpen, kSealed));
+    TRUSS_ASSIGN(const Evidence written, read_log(fs, NewLog::path_of(dir)));
+    undo.end_crc = written.segments.back().end_crc;
+    const tool::InterruptGuard steps;
+    const auto keep_owner = [&](const std::string& path) { return names.keep_owner(dir.db, path); };
+    TRUSS_TRY(
+        replace_file(fs, dir.remember_undo(), encode_undo(undo), {.before_commit = keep_owner}));
+    TRUSS_TRY(NewLog::put_in_place(*this, dir, kept));
     TRUSS_TRY(move_loss_marker(fs, dir, undo, false));
-    TRUSS_TRY(put_snap(document_of(cluster, new_db ? new_db->old : old), undo.replaced_snap));
-    TRUSS_TRY(new_db ? replace_db(kept_db) : change_members(*db).transform([](const auto&) {}));
+    if (undo.replaced_snap) TRUSS_TRY(rename_over(fs, snap, aside(snap)));
+    TRUSS_TRY(save_snapshot(*this, dir, plan.base, document_of(cluster, old)));
+    TRUSS_TRY(plan.bump_revision > 0 ? replace_db(kept_db)
+                                     : db.commit_members(cluster.members, old.members));
     TRUSS_TRY(rename_first(fs, dir.wal, kSealed, kOpen));
-    if (!new_db) return std::vector<std::string>{"kept: " + kept};
-    return std::vector<std::string>{"revision: " + std::to_string(new_db->revision),
-                                    "kept: " + kept, "kept: " + kept_db};
+    return lines;
   }
 };
 
 /// Whether a member has written to the new WAL that `undo` describes.
-bool has_run_since(FileSystem& fs, const DataDir& dir, const UndoFile& undo, const LogFacts& log) {
-  return log.identity == undo.now && !sealed(fs, dir.wal) && log.end_crc != undo.end_crc;
+bool has_run_since(FileSystem& fs, const UndoFile& undo, const Evidence& log) {
+  return log.identity == undo.now && !sealed(fs, log.paths.wal) &&
+         log.segments.back().end_crc != undo.end_crc;
 }
 
 /// Fails if an earlier remember() is unfinished or can still be undone. The undo file of an older
@@ -298,9 +179,9 @@ Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
   const std::string path = dir.remember_undo();
   if (!exists(fs, path)) return {};
   const auto undo = read_file(fs, path, kMaxUndoBytes).and_then(decode_undo);
-  if (const auto log = facts_of(fs, dir.wal); undo && log) {
+  if (const auto log = read_log(fs, dir.wal); undo && log) {
     const bool unrelated = log->identity != undo->was && log->identity != undo->now;
-    if (unrelated || has_run_since(fs, dir, *undo, *log)) return {};
+    if (unrelated || has_run_since(fs, *undo, *log)) return {};
   }
   return fail(
       Code::kAlreadyExists,
@@ -321,45 +202,37 @@ Result<> restore_snap(FileSystem& fs, const DataDir& dir, const UndoFile& undo) 
   return fs.sync_dir(dir.snap);
 }
 
-/// Fails if the old WAL or database that --undo needs has been deleted.
-Result<> check_kept_files(FileSystem& fs, Process& process, const DataDir& dir,
-                          const UndoFile& undo, const std::string& kept) {
-  const auto missing = [](const std::string& path) {
-    return fail(Code::kFailedPrecondition,
-                path + ": cannot undo because this copy of the old data is missing; put it back");
-  };
-  if (!exists(fs, kept) && !exists(fs, NewLog::path_of(dir))) return missing(kept);
-  const std::string kept_db = join_path(dir.snap, undo.kept_db);
-  if (undo.kept_db.empty() || exists(fs, kept_db)) return {};
-  if (!exists(fs, dir.db)) return missing(kept_db);
-  // After a crash, the old database may be in its place.
-  TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
-  TRUSS_ASSIGN(const DbMembers now, db_members_in(*db));
-  return now == undo.members ? Result<>() : missing(kept_db);
+Unexpected missing_copy(const std::string& path) {
+  return fail(Code::kFailedPrecondition,
+              path + ": cannot undo because this copy of the old data is missing; put it back");
 }
 
-Result<> restore_db(FileSystem& fs, Process& process, const DataDir& dir, const UndoFile& undo) {
-  if (!undo.kept_db.empty()) {
-    const std::string kept = join_path(dir.snap, undo.kept_db);
-    if (exists(fs, kept)) TRUSS_TRY(rename_over(fs, kept, DataDir::in_member(dir.member).db));
+/// Seals the new log, and puts the old database or its members back. Fails without a change if the
+/// old database has been deleted.
+Result<> restore_db(const Services& env, const DataDir& dir, const UndoFile& undo) {
+  FileSystem& fs = env.fs;
+  const auto seal = [&] {
+    return sealed(fs, dir.wal) ? Result<>() : rename_first(fs, dir.wal, kOpen, kSealed);
+  };
+  const bool was_replaced = !undo.kept_db.empty();
+  const std::string kept = join_path(dir.snap, undo.kept_db);
+  if (was_replaced && exists(fs, kept)) {
+    TRUSS_TRY(seal());
+    TRUSS_TRY(rename_over(fs, kept, DataDir::in_member(dir.member).db));
     return fs.sync_dir(dir.snap);
   }
-  TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
-  TRUSS_ASSIGN(const DbMembers now, db_members_in(*db));
-  return now == undo.members ? Result<>() : put_members(*db, undo.members);
-}
-
-/// Puts the old log back and leaves the new one, sealed, where the old one was kept.
-Result<> restore_log(FileSystem& fs, tool::Names& names, const DataDir& dir,
-                     const std::string& kept) {
-  const std::string old = exists(fs, kept) ? kept : NewLog::path_of(dir);
-  return exchange_logs(fs, names, dir.wal, old);
+  if (was_replaced && !exists(fs, dir.db)) return missing_copy(kept);
+  TRUSS_ASSIGN(OpenDb db, OpenDb::edit(fs, dir.db, &env.process));
+  TRUSS_ASSIGN(const DbMembers now, db.members());
+  // After a crash, the old database may be in its place.
+  if (was_replaced && now != undo.members) return missing_copy(kept);
+  TRUSS_TRY(seal());
+  return now == undo.members ? fs.sync_dir(dir.snap) : db.commit_members(undo.members);
 }
 
 Result<> remove_new_log(FileSystem& fs, const std::string& path, const wal::Identity& identity) {
   if (!exists(fs, path)) return {};
-  const auto facts = facts_of(fs, path);
-  if (facts && facts->identity != identity) return {};
+  if (const auto log = read_log(fs, path); log && log->identity != identity) return {};
   return remove_own_directory(fs, path);
 }
 
@@ -376,11 +249,11 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
                 "cannot use this directory yet because its database is missing: start the member "
                 "once, which rebuilds the database from the WAL even without a quorum, then stop "
                 "the member and try again");
-  if (!evidence.db || evidence.db_lost() || evidence.db->meta.consistent_index == 0)
+  if (evidence.db_lost() || evidence.applied() == Index(0))
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory because its database is missing, corrupt or has applied "
                 "no entries");
-  const Index applied(evidence.db->meta.consistent_index);
+  const Index applied = evidence.applied();
   for (const Index received : evidence.received_dbs) {
     if (received > applied)
       return fail(Code::kFailedPrecondition,
@@ -418,38 +291,42 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
   return plan;
 }
 
-Result<std::string> content_id(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
+Result<std::string> content_id(FileSystem& fs, const Evidence& evidence) {
   // Directories that were restored from different snapshots can have equal WALs.
-  tool::UnlockedFiles files(fs);
-  TRUSS_ASSIGN(const auto db,
-               bolt::DB::open(files, dir.db, {.read_only = true, .low_memory = true}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  TRUSS_ASSIGN(auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  TRUSS_ASSIGN(OpenDb db, OpenDb::read(fs, evidence.paths.db));
   std::uint32_t crc = 0;
-  if (keys) {
-    bolt::Cursor cursor = keys->cursor();
-    TRUSS_ASSIGN(auto record, cursor.first());
-    while (record) {
-      crc = crc32c(record->value, crc32c(record->key, crc));
-      TRUSS_ASSIGN(record, cursor.next());
-    }
-  }
+  TRUSS_TRY(db.each_pair(BucketId::kKey, [&](const bolt::KeyValue& record) {
+    crc = crc32c(record.value, crc32c(record.key, crc));
+    return Result<>();
+  }));
   const wal::Identity& was = evidence.identity.value();
   return hex_id(was.cluster_id) + "-" + hex_id(was.node_id.value()) + "-" +
-         std::to_string(evidence.db->meta.consistent_index) + "-" +
-         hex_id(evidence.segments.back().end_crc) + "-" + hex_id(crc);
+         number(evidence.applied()) + "-" + hex_id(evidence.segments.back().end_crc) + "-" +
+         hex_id(crc);
 }
 
-Result<> check_remember(FileSystem& fs, tool::Names& names, const DataDir& dir,
-                        const Evidence& evidence, const NewCluster& cluster) {
+Result<> check_remember(const Services& env, const Evidence& evidence, const NewCluster& cluster) {
   TRUSS_CHECK(evidence.identity && evidence.db, "a plan was made of this evidence");
-  TRUSS_TRY(check_no_pending_undo(fs, dir));
-  TRUSS_TRY(check_new(*evidence.identity, cluster, evidence.db->membership));
-  return names.check_exchangeable(dir.wal);
+  TRUSS_TRY(check_no_pending_undo(env.fs, evidence.paths));
+  const auto reused = [](const std::string& what) {
+    return fail(Code::kInvalidArgument, what + "; choose a different --initial-cluster-token",
+                tool::suggest(tool::typed_with({"--initial-cluster-token", "again"})));
+  };
+  if (evidence.identity->cluster_id == cluster.id)
+    return reused("the new cluster would get the same ID as the current one (" +
+                  hex_id(cluster.id) + ")");
+  for (const cluster::Member& member : cluster.members) {
+    const std::uint64_t id = member.id.value();
+    if (evidence.db->find_member(id) != nullptr || evidence.db->has_removed(id))
+      return reused("member ID " + hex_id(id) +
+                    " would be given to a new member, but the old cluster already used that ID");
+  }
+  return env.names.check_exchangeable(evidence.paths.wal);
 }
 
-std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
-                                        const RememberPlan& plan, const NewCluster& cluster) {
+std::vector<std::string> remember_steps(const Evidence& evidence, const RememberPlan& plan,
+                                        const NewCluster& cluster) {
+  const DataDir& dir = evidence.paths;
   std::vector<std::string> out;
   const std::string members = join_words(cluster.members, ", ", [](const cluster::Member& member) {
     return member.name + " (" + hex_id(member.id.value()) + ")";
@@ -474,46 +351,48 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
   return out;
 }
 
-Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Process& process,
-                                          const DataDir& dir, const Evidence& evidence,
+Result<std::vector<std::string>> remember(const Services& env, const Evidence& evidence,
                                           const RememberPlan& plan, const NewCluster& cluster) {
-  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
-  TRUSS_TRY(check_remember(fs, names, dir, evidence, cluster));
-  const auto results = Work{fs, names, process, dir, evidence, plan, cluster}.run();
+  const DataDir& dir = evidence.paths;
+  TRUSS_ASSIGN(const LogLock lock, LogLock::take(env.fs, dir));
+  TRUSS_TRY(check_remember(env, evidence, cluster));
+  const auto results = Work{env, evidence, plan, cluster}.run();
   if (!results) {
-    (void)remove_new_db(fs, dir);
+    (void)remove_new_db(env.fs, dir);
     Error error = without_temporary(results.error(), new_db_path(dir), dir.db, dir.db);
     if (plan.bump_revision > 0) error = cluster::with_keep_revisions_advice(std::move(error));
     return Unexpected(std::move(error));
   }
-  auto steps = remember_steps(dir, evidence, plan, cluster);
+  auto steps = remember_steps(evidence, plan, cluster);
   steps.insert(steps.end(), results->begin(), results->end());
   steps.push_back("to undo this before a member starts, run: " +
                   tool::command_line(undo_command(dir)));
   return steps;
 }
 
-Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& names, Process& process,
-                                               const DataDir& dir, const std::string& undo_file) {
+Result<std::vector<std::string>> undo_remember(const Services& env, const DataDir& dir,
+                                               const std::string& undo_file) {
+  FileSystem& fs = env.fs;
   TRUSS_ASSIGN(const std::string text, read_file(fs, undo_file, kMaxUndoBytes));
   TRUSS_ASSIGN(const UndoFile undo, decode_undo(text));
   TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
   const tool::InterruptGuard steps;
-  TRUSS_ASSIGN(const LogFacts facts, facts_of(fs, dir.wal));
+  TRUSS_ASSIGN(const Evidence facts, read_log(fs, dir.wal));
   const std::string kept = join_path(parent_path(dir.wal), undo.kept);
   if (facts.identity == undo.now) {
-    if (has_run_since(fs, dir, undo, facts))
+    if (has_run_since(fs, undo, facts))
       return fail(Code::kFailedPrecondition,
                   dir.wal +
                       ": cannot undo because a member has since run on this directory, and that "
                       "member's writes would be lost; the old WAL is in " +
                       kept);
-    TRUSS_TRY(check_kept_files(fs, process, dir, undo, kept));
-    if (!sealed(fs, dir.wal)) TRUSS_TRY(rename_first(fs, dir.wal, kOpen, kSealed));
-    TRUSS_TRY(restore_db(fs, process, dir, undo));
+    const std::string old = exists(fs, kept) ? kept : NewLog::path_of(dir);
+    if (!exists(fs, old)) return missing_copy(kept);
+    TRUSS_TRY(restore_db(env, dir, undo));
     TRUSS_TRY(restore_snap(fs, dir, undo));
     TRUSS_TRY(move_loss_marker(fs, dir, undo, true));
-    TRUSS_TRY(restore_log(fs, names, dir, kept));
+    // The new log stays, sealed, where the old one was kept.
+    TRUSS_TRY(exchange_logs(env, dir.wal, old));
   } else if (facts.identity != undo.was) {
     return fail(Code::kFailedPrecondition,
                 dir.wal + ": this WAL belongs to neither the old nor the new cluster recorded in " +

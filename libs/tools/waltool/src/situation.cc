@@ -60,23 +60,19 @@ Situation::Database state_of_database(const Evidence& e) {
   using enum Situation::Database;
   if (!e.has_db() || e.db_is(DatabaseCondition::kEmpty) || e.db_is(DatabaseCondition::kOtherFile))
     return kMissing;
-  if (!e.db || e.db_lost()) return kCorrupt;
-  return e.entries.last().value() > e.db->meta.consistent_index ? kBehindWal : kCurrent;
+  if (!e.has_usable_db()) return kCorrupt;
+  return e.entries.last() > e.applied() ? kBehindWal : kCurrent;
 }
 
 /// Estimates whether replaying the whole WAL on an empty database keeps more data than the present
-/// database has. `forced` means that the WAL records a --force-new-cluster.
-Situation::Replay result_of_replay(const Evidence& e, bool forced) {
+/// database has.
+Situation::Replay result_of_replay(const Evidence& e) {
   using enum Situation::Replay;
   const raft::Index last = e.entries.last();
   // The WAL lacks keys if the cluster was restored from a backup, or if entries are missing.
-  if (founded_through(e) > raft::Index() || last < e.state.commit ||
-      e.entries.good_through(raft::Index()) != last) {
-    return kIncomplete;
-  }
+  if (!e.has_whole_history() || last < e.state.commit) return kIncomplete;
   // A restore resets the consistent index, so only the revision shows how much the database holds.
-  const raft::Index applied(e.db->meta.consistent_index);
-  const bool more = (last > applied || (last == applied && !forced)) &&
+  const bool more = (last > e.applied() || (last == e.applied() && !e.was_forced())) &&
                     last.value() > static_cast<std::uint64_t>(e.db->revision);
   return more ? kKeepsMore : kMayKeepLess;
 }
@@ -89,8 +85,8 @@ void describe_mismatch(FileSystem& fs, const Evidence& e, const Mismatch& first,
               : first.snap.empty()                   ? Finding::kForeignDatabase
                                                      : Finding::kForeignSnapFile;
   if (s.finding != Finding::kForeignDatabase) return;
-  s.was_forced = std::ranges::any_of(e.conf_changes, is_forced, &ConfChangeAt::change);
-  s.replay = result_of_replay(e, s.was_forced);
+  s.was_forced = e.was_forced();
+  s.replay = result_of_replay(e);
   s.may_be_newly_restored = e.may_be_newly_restored();
 }
 
@@ -117,8 +113,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   s.has_wal = true;
   s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));
   s.database = state_of_database(e);
-  const auto& usable = e.examination.previous ? e.examination.previous : e.db;
-  s.applied = raft::Index(usable ? usable->meta.consistent_index : 0);
+  s.applied = e.examination.previous ? e.rolled_back().applied() : e.applied();
   s.only_refused = e.member_ends_at(Case::kUnusable) && e.db && e.faults.empty() &&
                    judgement.refusal.empty() && !judgement.lacks_entries() &&
                    judgement.mismatches.empty();
@@ -130,7 +125,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   s.unpack = e.unpack_db;
   if (s.repair_hides_loss) return s;  // No backup has the end of the WAL.
   // A backup helps if the database is unusable, or is too old for an intact WAL.
-  if (!e.db || e.db_lost() || !judgement.mismatches.empty() ||
+  if (!e.has_usable_db() || !judgement.mismatches.empty() ||
       (e.faults.empty() && judgement.lacks_entries())) {
     s.oldest_backup = oldest_usable_backup(e, judgement);
   }
@@ -176,7 +171,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
     s.oldest_backup = oldest_usable_backup(*e, judgement);
   }
   s.database = state_of_database(*e);
-  s.applied = raft::Index(e->db ? e->db->meta.consistent_index : 0);
+  s.applied = e->applied();
   if (auto result = read_db(fs, salvaged);
       result && (!e->db || e->db->membership.members.empty())) {
     e->db = *std::move(result);

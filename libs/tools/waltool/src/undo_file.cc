@@ -1,11 +1,9 @@
 #include "undo_file.h"
 
-#include <cstdio>
-#include <map>
-
 #include "truss/common/base64.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/format.h"
+#include "truss/common/join.h"
 #include "truss/common/parse_number.h"
 
 namespace truss::waltool {
@@ -19,78 +17,40 @@ Unexpected damaged(const std::string& what) {
   return fail(Code::kCorruption, "the undo file is corrupt: " + what);
 }
 
-/// The words of one line.
-class Words {
- public:
-  explicit Words(ByteView line) : left_(line) {}
-
-  ByteView next() {
-    const std::size_t end = std::min(left_.find(' '), left_.size());
-    const ByteView out = left_.substr(0, end);
-    left_.remove_prefix(std::min(end + 1, left_.size()));
-    return out;
-  }
-  Result<std::uint64_t> number(int base) {
-    const ByteView text = next();
-    if (const auto out = parse_number<std::uint64_t>(text, base)) return *out;
-    return damaged("invalid number " + truss::quoted(text.substr(0, 40)));
-  }
-  Result<std::string> bytes() {
-    const ByteView text = next();
-    if (text == "-") return std::string();
-    return base64_decode(text);
-  }
-
- private:
-  ByteView left_;
-};
-
-Result<wal::Identity> identity(Words& words) {
-  wal::Identity out;
-  TRUSS_ASSIGN(const std::uint64_t node, words.number(16));
-  out.node_id = raft::NodeId(node);
-  TRUSS_ASSIGN(out.cluster_id, words.number(16));
-  return out;
-}
-
-Result<> pair(Words& words, DbMembers::Pairs& to) {
-  TRUSS_ASSIGN(std::string key, words.bytes());
-  TRUSS_ASSIGN(std::string value, words.bytes());
-  to.emplace_back(std::move(key), std::move(value));
-  return {};
-}
-
 Result<> take_line(ByteView line, UndoFile& out) {
-  Words words(line);
-  const ByteView word = words.next();
-  if (word == "was") {
-    TRUSS_ASSIGN(out.was, identity(words));
-  } else if (word == "now") {
-    TRUSS_ASSIGN(out.now, identity(words));
-  } else if (word == "kept") {
-    TRUSS_ASSIGN(out.kept, words.bytes());
-  } else if (word == "kept-db") {
-    TRUSS_ASSIGN(out.kept_db, words.bytes());
-    if (out.kept_db.find('/') != std::string::npos) return damaged("invalid database name");
+  std::vector<std::string> words = split(line, ' ');
+  words.resize(3);
+  Result<> status;  // the first error
+  const auto number = [&](std::size_t n, int base) {
+    const auto value = parse_number<std::uint64_t>(words[n], base);
+    if (!value && status)
+      status = damaged("invalid number " + truss::quoted(words[n].substr(0, 40)));
+    return value.value_or(0);
+  };
+  const auto text = [&](std::size_t n) {
+    const auto value = base64_decode(words[n] == "-" ? "" : words[n]);
+    if (!value && status) status = Unexpected(value.error());
+    return value.value_or("");
+  };
+  const std::string& word = words[0];
+  if (word == "was" || word == "now") {
+    (word == "was" ? out.was : out.now) = wal::Identity{raft::NodeId{number(1, 16)}, number(2, 16)};
+  } else if (word == "kept" || word == "kept-db") {
+    (word == "kept" ? out.kept : out.kept_db) = text(1);
   } else if (word == "base") {
-    TRUSS_ASSIGN(const std::uint64_t index, words.number(10));
-    TRUSS_ASSIGN(const std::uint64_t term, words.number(10));
-    out.base = {raft::Index(index), raft::Term(term)};
+    out.base = {raft::Index(number(1, 10)), raft::Term(number(2, 10))};
   } else if (word == "replaced-snap") {
     out.replaced_snap = true;
   } else if (word == "end-crc") {
-    TRUSS_ASSIGN(const std::uint64_t crc, words.number(16));
-    out.end_crc = static_cast<std::uint32_t>(crc);
-  } else if (word == "member") {
-    TRUSS_TRY(pair(words, out.members.members));
-  } else if (word == "removed") {
-    TRUSS_TRY(pair(words, out.members.removed));
+    out.end_crc = static_cast<std::uint32_t>(number(1, 16));
+  } else if (word == "member" || word == "removed") {
+    (word == "member" ? out.members.members : out.members.removed).push_back({text(1), text(2)});
   } else if (word == "conf-state") {
-    TRUSS_ASSIGN(out.members.conf_state, words.bytes());
+    out.members.conf_state = text(1);
   } else {
     return damaged("unknown line " + truss::quoted(word.substr(0, 40)));
   }
-  return {};
+  return out.kept_db.contains('/') ? damaged("invalid database name") : status;
 }
 
 }  // namespace

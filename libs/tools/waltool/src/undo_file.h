@@ -3,11 +3,8 @@
 #include <cstdint>
 #include <string>
 
-#include "db_members.h"
-#include "truss/common/bytes.h"
-#include "truss/common/error.h"
-#include "truss/raft/snapshot_mark.h"
 #include "truss/wal/record.h"
+#include "truss/waltool/database.h"
 
 namespace truss::waltool {
 
@@ -23,10 +20,8 @@ struct UndoFile {
   bool replaced_snap = false;  ///< there was one of that name, put aside as NAME.remembered
   std::uint32_t end_crc =
       0;  ///< rolling CRC at the end of the new log, as long as nobody ran on it
-  DbMembers members;
-  std::string kept_db;  ///< name of the file that the old database is moved to; empty if none
-
-  friend bool operator==(const UndoFile&, const UndoFile&) = default;
+  DbMembers members{};
+  std::string kept_db{};  ///< name of the file that the old database is moved to; empty if none
 };
 
 std::string encode_undo(const UndoFile& undo);

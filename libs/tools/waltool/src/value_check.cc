@@ -4,14 +4,11 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "db_against_log.h"
 #include "history/matching.h"
-#include "truss/bolt/bolt.h"
-#include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
-#include "truss/schema/revision.h"
-#include "truss/waltool/operation.h"
 
 // compare_values() pairs each stored value with a put in the WAL that has the same key and digest.
 // A record without such a put is wrong if the WAL covers its revision and an unused put resembles
@@ -157,23 +154,6 @@ Result<std::vector<WrongRecord>> find_wrong_metadata(FileSystem& fs, const DataD
   return out;
 }
 
-/// Replaces the value in the stored record. Returns false if the record does not exist.
-Result<bool> replace_value(bolt::Bucket& keys, const WrongRecord& record, ByteView value) {
-  bolt::Cursor cursor = keys.cursor();
-  const schema::RevisionKey last({record.revision, INT64_MAX});
-  TRUSS_ASSIGN(auto pair, cursor.seek(schema::RevisionKey({record.revision, 0}).view()));
-  while (pair && pair->key <= last.view()) {
-    TRUSS_ASSIGN(schema::KeyValueView kv, schema::decode_key_value(pair->value));
-    if (kv.key == record.key && pair->key.size() == schema::kRevisionKeyBytes) {
-      kv.value = value;
-      TRUSS_TRY(keys.put(std::string(pair->key), schema::encode_key_value(kv).view()));
-      return true;
-    }
-    TRUSS_ASSIGN(pair, cursor.next());
-  }
-  return false;
-}
-
 }  // namespace
 
 std::string ValueCheck::message() const {
@@ -189,9 +169,9 @@ std::string ValueCheck::message() const {
       wrong.size() > 1 ? fmt::format(" ({} records differ in all)", wrong.size()) : "");
 }
 
-Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
-  TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
-  return compare_values(fs, dir, past);
+Result<ValueCheck> compare_values(FileSystem& fs, const Evidence& evidence) {
+  TRUSS_ASSIGN(const history::History past, history::read_history(fs, evidence));
+  return compare_values(fs, evidence.paths, past);
 }
 
 Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir,
@@ -248,20 +228,22 @@ Result<> correct_values(FileSystem& fs, const DataDir& dir, std::vector<WrongRec
     }
     return true;
   }));
-  TRUSS_ASSIGN(const auto db,
-               bolt::DB::open(fs, dir.db, {.low_memory = true, .page_checksums = false}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_ASSIGN(bolt::Bucket keys,
-               tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
+  TRUSS_ASSIGN(OpenDb db, OpenDb::edit(fs, dir.db));
+  TRUSS_ASSIGN(bolt::Bucket keys, db.make(BucketId::kKey));
   std::vector<WrongRecord> remaining;
   for (const WrongRecord& record : wrong) {
-    const auto value = values.find(&record);
-    TRUSS_ASSIGN(const bool replaced, value == values.end()
-                                          ? Result<bool>(false)
-                                          : replace_value(keys, record, value->second));
+    bool replaced = false;
+    const auto replace = [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+      TRUSS_ASSIGN(schema::KeyValueView kv, schema::decode_key_value(pair.value));
+      if (kv.key != record.key || at.tombstone || std::exchange(replaced, true)) return {};
+      kv.value = values.at(&record);
+      return keys.put(std::string(pair.key), schema::encode_key_value(kv).view());
+    };
+    if (values.contains(&record))
+      TRUSS_TRY(db.each_record(replace, {record.revision, record.revision}));
     if (!replaced) remaining.push_back(record);
   }
-  TRUSS_TRY(tx.commit());
+  TRUSS_TRY(db.tx.commit());
   wrong = std::move(remaining);
   return {};
 }

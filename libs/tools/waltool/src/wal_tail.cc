@@ -3,14 +3,10 @@
 #include <algorithm>
 
 #include "number.h"
-#include "truss/apply/offline_apply.h"
 #include "truss/cluster/member_json.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
-#include "truss/waltool/directory.h"
-#include "truss/waltool/judge.h"
 #include "truss/waltool/known_members.h"
-#include "truss/waltool/repair.h"
 
 namespace truss::waltool {
 namespace {
@@ -37,8 +33,7 @@ bool is_rejected_addition(const Evidence& before, const ConfChangeAt& at) {
   const bool adds = at.change.type == raft::ConfChangeType::kAddNode ||
                     at.change.type == raft::ConfChangeType::kAddLearnerNode;
   if (!adds || before.db->find_member(id) != nullptr || before.db->has_removed(id)) return false;
-  if (at.index.value() <= before.db->meta.consistent_index)
-    return !before.db->membership.members.empty();
+  if (at.index <= before.applied()) return !before.db->membership.members.empty();
   const auto added = cluster::parse_member_json(at.change.context.view());
   if (!added) return false;
   KnownMembers known = known_members(before);
@@ -73,8 +68,8 @@ std::string obstacle_to_replay(const Evidence& e, Index applied) {
   // A snapshot from the leader replaces the entries before it, which may never have been committed.
   for (const raft::SnapshotMark& mark : e.marks) {
     const auto* run = e.entries.find(mark.index);
-    const bool received = run == nullptr || run->kind == EntryKind::kInSnapshot ||
-                          (run->kind == EntryKind::kGood && run->term != mark.term);
+    const bool received =
+        run == nullptr || run->kind == EntryKind::kInSnapshot || e.contradicts(mark);
     if (received && mark.index > applied && mark.index <= e.state.commit)
       return "the database ends at entry " + number(applied) +
              ", but the WAL continues from a snapshot at entry " + number(mark.index);
@@ -107,16 +102,30 @@ bool is_replaced_after(const Evidence& e, Index commit) {
 
 /// Whether a restored member has stopped before its first database commit. Its database then shares
 /// no write with its WAL, so the member's own check decides whether to apply the WAL.
-bool awaits_first_commit(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+bool awaits_first_commit(FileSystem& fs, const Evidence& e) {
   return e.examination.doubt == Examination::Doubt::kNoCommonWrite &&
-         e.db->meta.consistent_index == founded_through(e).value() &&
-         recovery::check_database_belongs(*e.db, recovery::replayable_wal(fs, dir.wal), dir, fs);
+         e.applied() == founded_through(e) &&
+         recovery::check_database_belongs(*e.db, recovery::replayable_wal(fs, e.paths.wal), e.paths,
+                                          fs);
+}
+
+/// Returns a warning if the WAL has a write after `applied`, or else an empty string. Other entries
+/// are ignored, because etcd 3.4 does not store their index in the database.
+std::string warning_of_newer_writes(FileSystem& fs, const DataDir& dir, Index applied) {
+  const auto names = segments_of(fs, dir.wal);
+  if (!names) return {};
+  const auto writes = [](const LogEntry& entry) { return may_write_keys(entry.request()); };
+  const Index first =
+      find_entry(fs, dir, applied, writes, segments_from(*names, applied)).value_or(Index());
+  if (first == Index()) return {};
+  return "the database lacks the log entries from " + number(first) +
+         " on, which are only in the member's WAL and may be acknowledged writes";
 }
 
 }  // namespace
 
 TailPlan plan_tail(const Evidence& evidence) {
-  const Index applied(evidence.db->meta.consistent_index);
+  const Index applied = evidence.applied();
   TailPlan plan{applied, applied, 0, obstacle_to_replay(evidence, applied)};
   if (!plan.problem.empty()) return plan;
   const Index intact = evidence.entries.good_through(applied);
@@ -131,38 +140,68 @@ TailPlan plan_tail(const Evidence& evidence) {
 Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir,
                           Depth least) {
   WalTail tail;
-  TRUSS_ASSIGN(tail.dir, locate(fs, path, wal_dir));
-  Directory directory(fs, tail.dir);
+  TRUSS_ASSIGN(const DataDir dir, locate(fs, path, wal_dir));
+  Directory directory(fs, dir);
   Evidence& e = tail.evidence;
   TRUSS_ASSIGN(e, directory.read());
   const recovery::Start start = recovery::start_of(e, recovery::Bootstrap::kRecords);
   if (start.received_db) {
-    tail.dir.db = join_path(tail.dir.snap, snap::snap_db_file_name(start.snapshot.index));
-    TRUSS_ASSIGN(e.db, read_db(fs, tail.dir.db));
+    e.paths.db = join_path(e.paths.snap, snap::snap_db_file_name(start.snapshot.index));
+    TRUSS_ASSIGN(e.db, read_db(fs, e.paths.db));
     e.database = {DatabaseCondition::kReadable};
     // etcd 3.4 does not store the index of an entry that changes no key.
     std::uint64_t& index = e.db->meta.consistent_index;
     index = std::max(index, start.snapshot.index.value());
   }
-  if (!e.db) return fail(Code::kCorruption, tail.dir.db + ": the database is unreadable");
+  if (!e.db) return fail(Code::kCorruption, e.paths.db + ": the database is unreadable");
   tail.plan = plan_tail(e);
   if ((tail.plan.entries() == 0 && least < Depth::kDatabase) || start.received_db) return tail;
   // Only the revisions reveal a database from another history of a member with the same ID.
   TRUSS_ASSIGN(e, directory.read(Depth::kDatabase));
   // The doubt remains, because the database of another restored backup looks the same.
-  if (awaits_first_commit(fs, tail.dir, e)) e.examination.mismatch.clear();
+  if (awaits_first_commit(fs, e)) e.examination.mismatch.clear();
   tail.plan = plan_tail(e);
   return tail;
 }
 
-Result<> apply_tail(FileSystem& fs, const WalTail& tail, FileSystem& copy_files,
-                    const std::string& copy) {
-  ThreadRuntime runtime;
-  SystemProcess process;
-  NullLogger logger;
-  const IndexRange range{tail.plan.applied + 1, tail.plan.last};
-  return apply::apply_offline({runtime, copy_files, process, logger, copy},
-                              entry_source(fs, tail.dir, tail.evidence, range));
+std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied) {
+  datadir::DataDir member = datadir::find(fs, db);
+  if (member.db != db) return {};
+  member.wal = separate_wal_dir(fs, db, member.wal);
+  // Truss's sync record is older than a database that another program wrote last, and may describe
+  // another history. The WAL itself must then be read, as it must without that record.
+  const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
+  if (read_db(fs, db).value_or(schema::Summary()).foreign || (!member.wal.empty() && !synced))
+    return member.wal.empty() ? "" : warning_of_newer_writes(fs, member, raft::Index(applied));
+  if (synced && applied < synced->log.last_index.value()) {
+    return "the database lacks the last " +
+           std::to_string(synced->log.last_index.value() - applied) +
+           " log entries, which are only in the member's WAL and may be acknowledged writes";
+  }
+  // Only the Truss releases that commit the database infrequently write the WAL location file.
+  const bool commits_rarely = exists(fs, member.wal_location());
+  if (!member.wal.empty() || !commits_rarely) return {};
+  return "the member's WAL is not in its data directory; if the member was not stopped cleanly, "
+         "the database can lack the last acknowledged writes";
+}
+
+bool lacks_wal(FileSystem& fs, const std::string& path) {
+  if (!fs.stat(path).value_or(FileInfo()).directory) return false;
+  const auto where = locate(fs, path, "");
+  return !where && where.error().code == Code::kNotFound;
+}
+
+Result<> check_wal_applies(FileSystem& fs, const std::string& dir) {
+  if (lacks_wal(fs, dir)) {
+    return fail(Code::kFailedPrecondition,
+                "the directory has no WAL, so acknowledged writes may be missing");
+  }
+  const auto tail = read_tail(fs, dir, "");
+  const std::string problem = tail ? tail->plan.problem : tail.error().message;
+  if (problem.empty()) return {};
+  const bool is_corrupt = tail ? tail->evidence.db_lost() : tail.error().code == Code::kCorruption;
+  return fail(is_corrupt ? Code::kCorruption : Code::kFailedPrecondition,
+              "cannot apply the WAL, so acknowledged writes may be missing: " + problem);
 }
 
 }  // namespace truss::waltool

@@ -143,8 +143,8 @@ struct Site {
     log.save({raft::Term(1), raft::kNoNode, raft::Index(index)}, std::vector{past.entry(index)});
   }
   raft::ConfState write_snap(const std::string& dir, const History& past, std::size_t index) {
-    return waltool::save_snapshot(disk, names, place(dir), {raft::Index(index), raft::Term(1)},
-                                  past.membership())
+    return waltool::save_snapshot({disk, names, process}, place(dir),
+                                  {raft::Index(index), raft::Term(1)}, past.membership())
         .value();
   }
   void write_db(const std::string& dir, const History& past, std::size_t applied,
@@ -353,7 +353,8 @@ TEST_CASE("repair: a leader's snapshot does not commit the entries that it contr
   const raft::SnapshotMark mark{raft::Index(15), raft::Term(2)};
   StaleFollower site(20);
   const raft::ConfState conf =
-      waltool::save_snapshot(site.disk, site.names, Site::place("/m"), mark, site.past.membership())
+      waltool::save_snapshot({site.disk, site.names, site.process}, Site::place("/m"), mark,
+                             site.past.membership())
           .value();
   bool committed = false;
   SUBCASE("only the .snap file was saved") {}

@@ -105,8 +105,7 @@ TEST_CASE("values: a record that differs from its put is reported with the names
   const std::string changed = member.change(20, [](auto& kv) { kv.value = "changed"; });
   const std::string renamed =
       member.change(30, [&](auto& kv) { kv.key = other.assign(kv.key.size(), '?'); });
-  const auto dir = waltool::locate(member.files, member.temp / "m").value();
-  const auto values = waltool::compare_values(member.files, dir, member.examined()).value();
+  const auto values = waltool::compare_values(member.files, member.examined()).value();
   REQUIRE(values.wrong.size() == 2);
   CHECK(values.wrong[0].revision == 20);
   CHECK(values.wrong[0].key == changed);

@@ -3,7 +3,9 @@
 #include "truss/common/coding.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/raft/codec.h"
+#include "truss/tool/report.h"
 #include "truss/wal/wal.h"
+#include "truss/waltool/directory.h"
 #include "truss/waltool/survey.h"
 
 using namespace truss;
@@ -36,7 +38,7 @@ raft::Entry forced_removal(std::uint64_t index) {
 struct Cluster {
   truss::testing::SimFileSystem fs;
   SystemProcess process;
-  std::vector<LogOfMember> logs;
+  std::vector<Survivor> logs;
 
   /// Adds a member whose WAL has the shared entries 1 to 5, followed by the given entries.
   void add(std::vector<raft::Entry> more, std::uint64_t commit) {
@@ -51,7 +53,12 @@ struct Cluster {
             .value();
     wal->save({raft::Term(2), raft::kNoNode, raft::Index(commit)}, entries);
     wal->close();
-    logs.push_back({{dir, "", ""}, raft::Index(commit)});
+    logs.push_back(survivor_of(dir, Directory(fs, {dir, "", ""}).read().value()));
+  }
+
+  std::vector<Divergence> compare() {
+    REQUIRE(compare_histories(fs, logs));
+    return tool::each(logs, &Survivor::divergence);
   }
 };
 
@@ -62,7 +69,7 @@ TEST_CASE("histories: a --force-new-cluster member is distinguished from the maj
   cluster.add({forced_removal(6), entry(7, put("alone/1")), entry(8, put("alone/2"))}, 8);
   cluster.add({entry(6, put("both")), entry(7, put("majority"))}, 7);
   cluster.add({entry(6, put("both"))}, 6);
-  const auto divergences = compare_histories(cluster.fs, cluster.logs).value();
+  const auto divergences = cluster.compare();
   for (const Divergence& divergence : divergences) CHECK(divergence.first == raft::Index(6));
   CHECK(divergences[0].alone);
   CHECK_FALSE(divergences[0].majority);
@@ -76,7 +83,7 @@ TEST_CASE("histories: an old leader's uncommitted entries rank below committed o
   Cluster cluster;
   cluster.add({entry(6, put("never"))}, 5);
   cluster.add({entry(6, put("committed"))}, 6);
-  const auto divergences = compare_histories(cluster.fs, cluster.logs).value();
+  const auto divergences = cluster.compare();
   CHECK_FALSE(divergences[0].majority);
   CHECK(divergences[1].majority);
   CHECK(divergences[0].lacks.count == 1);

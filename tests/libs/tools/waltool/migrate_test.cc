@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "sim_member.h"
+#include "sim_names.h"
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
@@ -32,10 +33,11 @@ struct MigratedMember {
     REQUIRE(tx.commit().has_value());
   }
   Result<waltool::Migration> plan(unsigned minor) {
-    return waltool::plan_migration(disk, dir, waltool::Directory(disk, dir).read().value(), minor);
+    return waltool::plan_migration(disk, waltool::Directory(disk, dir).read().value(), minor);
   }
   std::string after(unsigned minor) {
-    REQUIRE(waltool::migrate(disk, process, dir, plan(minor).value()).has_value());
+    SimNames names(disk);
+    REQUIRE(waltool::migrate({disk, names, process}, dir, plan(minor).value()).has_value());
     return waltool::read_db(disk, dir.db).value().meta.storage_version.value_or("");
   }
 

@@ -66,11 +66,11 @@ struct Member {
     return waltool::plan_remember(evidence, waltool::judge(evidence), bump).value();
   }
   Result<std::vector<std::string>> remember() {
-    return waltool::remember(disk, names, process, dir, evidence, plan(), three());
+    return waltool::remember({disk, names, process}, evidence, plan(), three());
   }
   Result<std::vector<std::string>> undo(SimFileSystem& on) {
     SimNames on_names(on);
-    return waltool::undo_remember(on, on_names, process, dir, dir.remember_undo());
+    return waltool::undo_remember({on, on_names, process}, dir, dir.remember_undo());
   }
 
   SimFileSystem disk;
@@ -159,8 +159,8 @@ TEST_CASE("remember: refuses a second time, a member of before, and a log that i
   Member member;
   auto again = three();
   again.members[0].id = raft::NodeId(kOldMember);
-  const auto known = waltool::remember(member.disk, member.names, member.process, member.dir,
-                                       member.evidence, member.plan(), again);
+  const auto known = waltool::remember({member.disk, member.names, member.process}, member.evidence,
+                                       member.plan(), again);
   REQUIRE_FALSE(known.has_value());
   CHECK(known.error().code == Code::kInvalidArgument);
   CHECK(state_of(member, member.disk) == "old");

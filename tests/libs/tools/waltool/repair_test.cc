@@ -100,7 +100,7 @@ std::uint64_t sweep_repair(const Case& one, waltool::Verdict expected, std::uint
   sweep.attach(disk);
   SimNames names(disk);
   SystemProcess process;
-  const auto steps = waltool::repair(disk, names, process, dir, evidence, judgement);
+  const auto steps = waltool::repair({disk, names, process}, evidence, judgement);
   REQUIRE_MESSAGE(steps.has_value(), steps.error().message);
   sweep.crash_now(disk);
   CHECK_MESSAGE(sweep.failures() == 0, sweep.report());
@@ -123,8 +123,7 @@ void repair_to_clean(SimFileSystem& disk) {
   const auto evidence = evidence_on(disk);
   SimNames names(disk);
   SystemProcess process;
-  REQUIRE(
-      waltool::repair(disk, names, process, member_dir(disk), evidence, waltool::judge(evidence)));
+  REQUIRE(waltool::repair({disk, names, process}, evidence, waltool::judge(evidence)));
   CHECK(waltool::judge(evidence_on(disk)).verdict == waltool::Verdict::kClean);
 }
 

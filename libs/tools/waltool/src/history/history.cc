@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "truss/common/crc32c.h"
 #include "truss/mvcc/compare.h"
 
 // A Step is one compare or write of a request in the WAL. Before the revision `floor`, records are
@@ -24,78 +23,7 @@ std::optional<bool> holds(const History& past, const Step& step, const Record* r
   return std::nullopt;
 }
 
-/// Narrows an enumerator of a compare. All numbers that etcd does not define act alike.
-std::uint8_t narrowed(auto enumerator) {
-  return static_cast<std::uint8_t>(std::min(static_cast<std::uint32_t>(enumerator), 255U));
-}
-
-/// Lists the steps of an operation.
-struct StepCollector {
-  KeyIndex& keys;
-  std::vector<Step>& out;
-  bool& may_fail;
-  int depth = 0;
-  bool on_success = true;
-
-  void add(Step step, ByteView key, ByteView end = {}) const {
-    step.on_success = on_success;
-    step.nested = depth > 1;
-    step.is_range = !end.empty();
-    step.key = end.empty() ? keys.add(key) : keys.add_range(key, end);
-    may_fail |= step.nested;
-    out.push_back(step);
-  }
-  void operator()(const mvcc::PutRequest& put) const {
-    may_fail |= put.ignore_value || put.ignore_lease;
-    add({.digest = digest_of(put.value),
-         .number = static_cast<std::int64_t>(put.lease),
-         .kind = Step::Kind::kPut,
-         .keeps_value = put.ignore_value,
-         .keeps_lease = put.ignore_lease},
-        put.key);
-  }
-  void operator()(const mvcc::DeleteRangeRequest& op) const {
-    add({.kind = Step::Kind::kDelete}, op.key, op.range_end);
-  }
-  void operator()(const apply::LeaseRevokeRequest& op) const {
-    if (op.id != 0) out.push_back({.number = op.id, .kind = Step::Kind::kRevoke});
-  }
-  void operator()(const mvcc::RangeRequest& op) const { may_fail |= op.revision != 0; }
-  void operator()(const mvcc::TxnRequest& txn) const {
-    for (const mvcc::Compare& c : txn.compare) {
-      if (depth > 0) break;
-      add({.digest = digest_of(c.value),
-           .number = c.number,
-           .kind = Step::Kind::kCompare,
-           .target = narrowed(c.target),
-           .result = narrowed(c.result)},
-          c.key, c.range_end);
-    }
-    for (const bool success : {true, false}) {
-      const StepCollector branch{keys, out, may_fail, depth + 1, depth > 0 ? on_success : success};
-      for (const mvcc::RequestOp& op : success ? txn.success : txn.failure)
-        std::visit(branch, op.op);
-    }
-  }
-  void operator()(const auto&) const {}
-};
-
 }  // namespace
-
-std::uint64_t digest_of(ByteView value) {
-  return std::uint64_t{value.size()} << 32 | crc32c(value);
-}
-
-bool add_steps(const LoggedRequest& op, KeyIndex& keys, std::vector<Step>& out) {
-  bool may_fail = false;
-  std::visit(StepCollector{keys, out, may_fail}, op);
-  return may_fail;
-}
-
-bool Step::covers(const Keys& keys, ByteView name) const {
-  if (is_range) return keys.ranges[key].contains(name);
-  return kind != Kind::kRevoke && keys.fingerprints[key] == schema::fingerprint(name);
-}
 
 bool Request::puts_unconditionally() const {
   const auto puts = [](const Step& step) {

@@ -1,17 +1,12 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <vector>
 
 #include "history/keys.h"
-#include "request.h"
-#include "truss/bolt/bolt.h"
 #include "truss/mvcc/requests.h"
-#include "truss/schema/revision.h"
-#include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 
 /// A member's recent writes in two forms: the requests in its WAL, and the records in its database.
@@ -44,7 +39,7 @@ struct Step {
     return kind == Kind::kCompare && compare().target == field &&
            compare().result == mvcc::CompareResult::kEqual && !is_range;
   }
-  bool covers(const Keys& keys, ByteView name) const;
+
   friend bool operator==(const Step&, const Step&) = default;
 };
 
@@ -70,10 +65,6 @@ struct Request {
   bool always_writes() const { return !may_fail && puts_unconditionally(); }
 };
 using Requests = std::span<const Request>;
-
-/// Appends the steps of `op` to `out`. Returns whether `op` can fail for a reason other than a
-/// lease, an alarm or a permission.
-bool add_steps(const LoggedRequest& op, KeyIndex& keys, std::vector<Step>& out);
 
 /// The numbers in a record besides its revision.
 struct RecordFields {
@@ -131,8 +122,6 @@ struct History {
   std::vector<Request> all_requests;
   std::vector<RecordFields> record_fields;
 
-  /// Each request creates at most one revision, so none of them has created this one or older ones.
-  std::int64_t horizon() const { return revision - std::ssize(requests); }
   std::span<const Record> records_of(std::int64_t at) const;
   RecordFields fields_of(const Record& record) const;
   /// Returns the positions in `steps` of the puts that have the key and the value of `record`.
@@ -148,7 +137,7 @@ struct History {
 /// *Errors:* kCorruption for the database; I/O.
 Result<History> read_history(FileSystem& fs, const DataDir& dir, raft::Index after);
 /// Skips the bootstrap entries of a restored cluster, and those that a leader's snapshot replaced.
-Result<History> read_history(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
+Result<History> read_history(FileSystem& fs, const Evidence& evidence);
 /// Treats exactly the entries `range` as applied, for a database whose consistent index is in
 /// doubt. Only the steps and the records of the result are reliable.
 Result<History> read_history(FileSystem& fs, const DataDir& dir, IndexRange range);
@@ -156,15 +145,5 @@ Result<History> read_history(FileSystem& fs, const DataDir& dir, IndexRange rang
 /// Reads the files again for the names of the keys `wanted`. *Errors:* those of read_history().
 Result<KeyNames> read_names(FileSystem& fs, const DataDir& dir, const Keys& keys,
                             std::span<const KeyId> wanted);
-
-using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const bolt::KeyValue&)>;
-
-/// Calls `visit` for each record whose revision is `from` or later.
-Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
-/// Calls `visit` for each record of the database `path`, without a lock.
-Result<> each_record(FileSystem& fs, const std::string& path, const RecordVisit& visit);
-
-/// Returns the size and the checksum of a value.
-std::uint64_t digest_of(ByteView value);
 
 }  // namespace truss::waltool::history

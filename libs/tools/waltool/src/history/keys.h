@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "truss/schema/fingerprint.h"
+#include "truss/waltool/operation.h"
 
 /// Numbers the keys of a history, so that their names need not be held in memory.
 namespace truss::waltool::history {
@@ -23,14 +24,16 @@ struct KeyRange {
   std::string first;
   std::string end;
 
-  bool contains(ByteView name) const {
-    return name >= first && (end == ByteView("\0", 1) || name < end);
-  }
+  bool contains(ByteView name) const { return is_in_range(name, first, end); }
 };
 
 struct Keys {
   /// Searches all keys. Use a KeyIndex for more than a few lookups.
-  std::optional<KeyId> find(ByteView name) const;
+  std::optional<KeyId> find(ByteView name) const {
+    const auto found = std::ranges::find(fingerprints, schema::fingerprint(name));
+    if (found == fingerprints.end()) return std::nullopt;
+    return static_cast<KeyId>(found - fingerprints.begin());
+  }
 
   std::vector<schema::Fingerprint> fingerprints;  ///< indexed by KeyId
   std::vector<KeyRange> ranges;
@@ -39,9 +42,15 @@ struct Keys {
 /// The names of selected keys.
 class KeyNames {
  public:
-  void add(KeyId key, ByteView name);
+  void add(KeyId key, ByteView name) {
+    if (places_.try_emplace(key, bytes_.size(), name.size()).second) bytes_ += name;
+  }
   /// Returns an empty name if it was not added. The next add() invalidates the result.
-  ByteView operator[](KeyId key) const;
+  ByteView operator[](KeyId key) const {
+    const auto found = places_.find(key);
+    if (found == places_.end()) return {};
+    return ByteView(bytes_).substr(found->second.first, found->second.second);
+  }
 
  private:
   std::string bytes_;
@@ -54,10 +63,24 @@ class KeyIndex {
   explicit KeyIndex(Keys& keys)
       : keys_(keys), ids_(0, ByFingerprint{&keys}, ByFingerprint{&keys}) {}
 
-  std::optional<KeyId> find(ByteView name);
-  KeyId add(ByteView name);
+  /// Returns nullopt for a new key, unless it `adds` that key.
+  std::optional<KeyId> find(ByteView name, bool adds) {
+    const schema::Fingerprint key = schema::fingerprint(name);
+    if (next_ < keys_.fingerprints.size() && keys_.fingerprints[next_] == key) return next_++;
+    const auto add = [&](const auto& construct) {
+      keys_.fingerprints.push_back(key);
+      construct(static_cast<KeyId>(keys_.fingerprints.size() - 1));
+    };
+    const auto found = adds ? ids_.lazy_emplace(key, add) : ids_.find(key);
+    if (found == ids_.end()) return std::nullopt;
+    next_ = *found;
+    return next_++;
+  }
   /// Returns the position of the new range in Keys::ranges.
-  KeyId add_range(ByteView first, ByteView end);
+  KeyId add_range(ByteView first, ByteView end) {
+    keys_.ranges.push_back({std::string(first), std::string(end)});
+    return static_cast<KeyId>(keys_.ranges.size() - 1);
+  }
 
  private:
   /// Hashes and compares both KeyIds and fingerprints.
@@ -70,8 +93,6 @@ class KeyIndex {
 
     const Keys* keys;
   };
-
-  bool is_next(const schema::Fingerprint& key) const;
 
   Keys& keys_;
   absl::flat_hash_set<KeyId, ByFingerprint, ByFingerprint> ids_;

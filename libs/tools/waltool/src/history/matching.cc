@@ -180,8 +180,9 @@ Origin Matching::origin_of(std::int64_t revision) const {
   if (next != origins_.end() && next->revision == revision) return *next;
   Origin out{.revision = revision, .first = revision >= logged_from_ ? 0 : -1};
   if (next != origins_.begin()) out.first = (next - 1)->first + (revision - (next - 1)->revision);
+  // Each request creates at most one revision.
   out.last = next != origins_.end() ? next->last - (next->revision - revision)
-                                    : revision - past_.horizon() - 1;
+                                    : std::ssize(past_.requests) - 1 - (past_.revision - revision);
   return out;
 }
 

@@ -4,14 +4,9 @@
 
 #include "history/history.h"
 #include "truss/common/check.h"
+#include "truss/common/crc32c.h"
 #include "truss/raft/codec.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/history.h"
 #include "truss/schema/key_value.h"
-#include "truss/schema/meta.h"
-#include "truss/tool/unlocked_files.h"
-#include "truss/wal/frame.h"
-#include "truss/waltool/operation.h"
 
 // Implements read_history() in five steps, which read each file once:
 // 1. read_position() reads the database's consistent index, revision, alarms and leases.
@@ -29,40 +24,18 @@ constexpr std::uint64_t kMaxDiscarded = 64;
 /// The most steps and records that the 30 bits of Record::fields can count.
 constexpr std::size_t kMaxElements = (1 << 30) - 1;
 
-struct AuthSwitch {
-  bool enables = false;
-};
-/// An entry that changes which later requests are rejected.
-struct ObstacleChange {
-  raft::Index index;
-  std::variant<apply::AlarmRequest, apply::LeaseGrantRequest, apply::LeaseRevokeRequest, AuthSwitch>
-      op;
-};
-
 /// The state that can make the applier reject a request, at one point of the log: authentication,
 /// alarms and missing leases. If the state is uncertain, a rejection is assumed to be possible.
 struct Obstacles {
   bool auth = false;
   std::set<apply::AlarmMember> alarms{};
   absl::flat_hash_set<std::int64_t> leases{};  ///< these certainly exist
+};
 
-  /// Widens the state so that it is also valid before `op`. The order of the calls does not matter.
-  void rewind(const apply::AlarmRequest& op) {
-    if (op.action == apply::AlarmAction::kDeactivate) alarms.insert(op.alarm);
-  }
-  void rewind(const apply::LeaseGrantRequest& op) { leases.erase(op.id); }
-  void rewind(const apply::LeaseRevokeRequest&) {}
-  void rewind(AuthSwitch op) { auth |= !op.enables; }
-
-  void advance(const apply::AlarmRequest& op) {
-    if (op.action == apply::AlarmAction::kActivate) alarms.insert(op.alarm);
-    if (op.action == apply::AlarmAction::kDeactivate) alarms.erase(op.alarm);
-  }
-  void advance(const apply::LeaseGrantRequest& op) {
-    if (alarms.empty() && op.ttl_seconds <= lease::kMaxTtl) leases.insert(op.id);
-  }
-  void advance(const apply::LeaseRevokeRequest& op) { leases.erase(op.id); }
-  void advance(AuthSwitch op) { auth |= op.enables; }
+/// An entry that changes which later requests are rejected.
+struct ObstacleChange {
+  raft::Index index;
+  std::function<void(Obstacles&)> apply;
 };
 
 bool needs_lease(const Step& step) { return step.kind == Step::Kind::kPut && step.number != 0; }
@@ -76,20 +49,67 @@ bool is_compare_and_swap(const Request& request) {
          put.key == compare.key && put.on_success && !put.nested;
 }
 
-/// Whether the fault makes a record unreadable, as opposed to one that contradicts the others.
-bool breaks_record(const Fault& fault) {
-  using enum FaultKind;
-  return fault.kind != kBadType && fault.kind != kMissingEntries && fault.kind != kBrokenChain &&
-         fault.kind != kMissingSegment && fault.kind != kReorderedSegment;
+/// Returns the size and the checksum of a value.
+std::uint64_t digest_of(ByteView value) {
+  return std::uint64_t{value.size()} << 32 | crc32c(value);
 }
 
-Result<> with_tx(FileSystem& fs, const std::string& path,
-                 const std::function<Result<>(bolt::Tx&)>& body) {
-  tool::UnlockedFiles files(fs);
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(files, path, {.read_only = true, .low_memory = true}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  return body(tx);
+/// Narrows an enumerator of a compare. All numbers that etcd does not define act alike.
+std::uint8_t narrowed(auto enumerator) {
+  return static_cast<std::uint8_t>(std::min(static_cast<std::uint32_t>(enumerator), 255U));
 }
+
+/// Lists the steps of an operation. `may_fail` is set if it can fail for a reason other than a
+/// lease, an alarm or a permission.
+struct StepCollector {
+  KeyIndex& keys;
+  std::vector<Step>& out;
+  bool& may_fail;
+  int depth = 0;
+  bool on_success = true;
+
+  void add(Step step, ByteView key, ByteView end = {}) const {
+    step.on_success = on_success;
+    step.nested = depth > 1;
+    step.is_range = !end.empty();
+    step.key = end.empty() ? *keys.find(key, true) : keys.add_range(key, end);
+    may_fail |= step.nested;
+    out.push_back(step);
+  }
+  void operator()(const mvcc::PutRequest& put) const {
+    may_fail |= put.ignore_value || put.ignore_lease;
+    add({.digest = digest_of(put.value),
+         .number = static_cast<std::int64_t>(put.lease),
+         .kind = Step::Kind::kPut,
+         .keeps_value = put.ignore_value,
+         .keeps_lease = put.ignore_lease},
+        put.key);
+  }
+  void operator()(const mvcc::DeleteRangeRequest& op) const {
+    add({.kind = Step::Kind::kDelete}, op.key, op.range_end);
+  }
+  void operator()(const apply::LeaseRevokeRequest& op) const {
+    if (op.id != 0) out.push_back({.number = op.id, .kind = Step::Kind::kRevoke});
+  }
+  void operator()(const mvcc::RangeRequest& op) const { may_fail |= op.revision != 0; }
+  void operator()(const mvcc::TxnRequest& txn) const {
+    for (const mvcc::Compare& c : txn.compare) {
+      if (depth > 0) break;
+      add({.digest = digest_of(c.value),
+           .number = c.number,
+           .kind = Step::Kind::kCompare,
+           .target = narrowed(c.target),
+           .result = narrowed(c.result)},
+          c.key, c.range_end);
+    }
+    for (const bool success : {true, false}) {
+      const StepCollector branch{keys, out, may_fail, depth + 1, depth > 0 ? on_success : success};
+      for (const mvcc::RequestOp& op : success ? txn.success : txn.failure)
+        std::visit(branch, op.op);
+    }
+  }
+  void operator()(const auto&) const {}
+};
 
 class HistoryReader {
  public:
@@ -100,11 +120,11 @@ class HistoryReader {
 
   /// The database is opened twice, because a running member soon reuses a transaction's pages.
   Result<History> read() {
-    TRUSS_TRY(with_tx(fs_, dir_.db, [&](bolt::Tx& tx) { return read_position(tx); }));
+    TRUSS_TRY(read_position());
     TRUSS_TRY(read_entries());
     select_requests();
     mark_obstacles();
-    TRUSS_TRY(with_tx(fs_, dir_.db, [&](bolt::Tx& tx) { return read_records(tx); }));
+    TRUSS_TRY(read_records());
     if (std::max(past_.steps.size(), past_.records.size()) > kMaxElements)
       return fail(Code::kResourceExhausted, dir_.db + ": there are too many writes to compare");
     keys_.reset();
@@ -113,19 +133,20 @@ class HistoryReader {
   }
 
  private:
-  Result<> read_position(bolt::Tx& tx) {
-    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
+  Result<> read_position() {
+    TRUSS_ASSIGN(OpenDb db, OpenDb::read(fs_, dir_.db));
+    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(db.tx));
     past_.applied = last_.value_or(raft::Index(meta.consistent_index));
-    TRUSS_ASSIGN(past_.revision, schema::current_revision(tx));
+    TRUSS_ASSIGN(past_.revision, schema::current_revision(db.tx));
     if (last_) return {};
     skipped_ =
         std::max(skipped_, past_.applied - std::min(past_.applied.value(), History::kMaxEntries));
-    TRUSS_ASSIGN(obstacles_.auth, schema::read_auth_enabled(tx));
-    TRUSS_ASSIGN(const auto alarms, schema::read_alarms(tx));
+    TRUSS_ASSIGN(obstacles_.auth, schema::read_auth_enabled(db.tx));
+    TRUSS_ASSIGN(const auto alarms, schema::read_alarms(db.tx));
     for (const schema::Alarm& alarm : alarms)
       obstacles_.alarms.insert(
           {raft::NodeId(alarm.member_id), static_cast<apply::AlarmType>(alarm.type)});
-    TRUSS_ASSIGN(const auto leases, schema::read_leases(tx));
+    TRUSS_ASSIGN(const auto leases, schema::read_leases(db.tx));
     for (const schema::LeaseRecord& lease : leases) obstacles_.leases.insert(lease.id);
     if (obstacles_.auth || !alarms.empty()) hindered_ = hindered_newer_ = raft::Index(UINT64_MAX);
     return {};
@@ -141,13 +162,11 @@ class HistoryReader {
     raft::Index previous{};
     std::optional<std::size_t> corrupt_segment;
     const auto take = [&](const ScannedRecord& scanned) {
-      const auto entry = scanned.record.type == wal::RecordType::kEntry
-                             ? peek_entry(scanned.record.data)
-                             : std::nullopt;
+      const auto entry = entry_in(scanned.record);
       if (!entry) return;
-      const raft::Index index = entry->head.index;
+      const raft::Index index = entry->index;
       drop_from(index);
-      add({index, entry->head.term, entry->head.type, entry->data});
+      add(*entry);
       if (index > past_.applied || last_) return;
       if (index > previous + 1) past_.after = std::max(past_.after, index - 1);
       if (scanned.trust != Trust::kGood) past_.after = std::max(past_.after, index);
@@ -155,7 +174,9 @@ class HistoryReader {
       previous = index;
     };
     const auto note = [&](const Fault& fault) {
-      if (breaks_record(fault)) corrupt_segment = fault.segment;
+      // Only an unreadable record counts, not one that contradicts the others.
+      if (lies_in_one_segment(fault.kind) && fault.kind != FaultKind::kBadType)
+        corrupt_segment = fault.segment;
     };
     TRUSS_ASSIGN(const auto names, segments_of(fs_, dir_.wal));
     TRUSS_TRY(scan(fs_, dir_.wal, names, {take, note, {}}));
@@ -186,7 +207,8 @@ class HistoryReader {
     std::visit([&](const auto& op) { note_change(entry.index, op); }, logged->op);
     if (entry.index > past_.applied + History::kMaxEntries) return add_opaque(entry.index, 0);
     const std::size_t before = past_.steps.size();
-    const bool may_fail = add_steps(logged->op, *keys_, past_.steps);
+    bool may_fail = false;
+    std::visit(StepCollector{*keys_, past_.steps, may_fail}, logged->op);
     const auto count = static_cast<std::uint32_t>(past_.steps.size() - before);
     if (count > 0 && past_.steps.back().kind != Step::Kind::kCompare) {
       past_.all_requests.push_back(
@@ -206,10 +228,6 @@ class HistoryReader {
     }
   }
 
-  void add_change(const ObstacleChange& change) {
-    std::visit([&](const auto& op) { obstacles_.rewind(op); }, change.op);
-    changes_.push_back(change);
-  }
   /// Notes an entry that changes alarms, users or roles. etcd 3.4 stores the removal of an alarm
   /// without advancing its consistent index, so entries shortly after `applied` count too.
   void hinder_through(raft::Index index) {
@@ -217,18 +235,30 @@ class HistoryReader {
     if (index <= past_.applied + kLookAhead) hindered_ = std::max(hindered_, index);
     hindered_newer_ = std::max(hindered_newer_, index);
   }
+  // Each note_change() also widens `obstacles_`, so that it is valid before the entry too.
   void note_change(raft::Index index, const apply::AlarmRequest& op) {
     if (op.action != apply::AlarmAction::kGet) hinder_through(index);
-    add_change({index, op});
+    if (op.action == apply::AlarmAction::kDeactivate) obstacles_.alarms.insert(op.alarm);
+    changes_.emplace_back(index, [op](Obstacles& now) {
+      if (op.action == apply::AlarmAction::kActivate) now.alarms.insert(op.alarm);
+      if (op.action == apply::AlarmAction::kDeactivate) now.alarms.erase(op.alarm);
+    });
   }
   void note_change(raft::Index index, const auth::Request& op) {
     hinder_through(index);
-    const bool enables = std::holds_alternative<auth::EnableRequest>(op);
-    if (enables || std::holds_alternative<auth::DisableRequest>(op))
-      add_change({index, AuthSwitch{enables}});
+    obstacles_.auth |= std::holds_alternative<auth::DisableRequest>(op);
+    if (std::holds_alternative<auth::EnableRequest>(op))
+      changes_.emplace_back(index, [](Obstacles& now) { now.auth = true; });
   }
-  void note_change(raft::Index at, const apply::LeaseGrantRequest& op) { add_change({at, op}); }
-  void note_change(raft::Index at, const apply::LeaseRevokeRequest& op) { add_change({at, op}); }
+  void note_change(raft::Index index, const apply::LeaseGrantRequest& op) {
+    obstacles_.leases.erase(op.id);
+    changes_.emplace_back(index, [op](Obstacles& now) {
+      if (now.alarms.empty() && op.ttl_seconds <= lease::kMaxTtl) now.leases.insert(op.id);
+    });
+  }
+  void note_change(raft::Index index, const apply::LeaseRevokeRequest& op) {
+    changes_.emplace_back(index, [op](Obstacles& now) { now.leases.erase(op.id); });
+  }
   void note_change(raft::Index, const auto&) {}
 
   /// The entry after which all effects are known.
@@ -268,7 +298,7 @@ class HistoryReader {
     const Request* previous = nullptr;
     for (Request& request : known_requests()) {
       for (; change != changes_.end() && change->index < request.index; ++change)
-        std::visit([&](const auto& op) { obstacles_.advance(op); }, change->op);
+        change->apply(obstacles_);
       request.under_alarm = !obstacles_.alarms.empty();
       request.may_fail |= request.under_alarm || obstacles_.auth || request.index <= doubtful ||
                           std::ranges::any_of(request.steps(), lacks_lease);
@@ -281,14 +311,15 @@ class HistoryReader {
     changes_ = std::vector<ObstacleChange>();
   }
 
-  Result<> read_records(bolt::Tx& tx) {
-    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
+  Result<> read_records() {
+    TRUSS_ASSIGN(OpenDb db, OpenDb::read(fs_, dir_.db));
+    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(db.tx));
     past_.floor = std::max(past_.floor, meta.compacted().value_or(0));
     const std::int64_t old =
         past_.revision - std::max<std::int64_t>(std::ssize(past_.readable), History::kMaxNewest);
     past_.records.reserve(2 * past_.steps.size());
     past_.record_fields.reserve(2 * past_.steps.size());
-    return each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
+    return db.each_record([&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
       const std::int64_t revision = at.revision.main;
       if (pair.value.empty() || revision > past_.revision) return {};
       if (!past_.records.empty() && revision < past_.records.back().revision)
@@ -296,8 +327,7 @@ class HistoryReader {
       TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
       if (!at.tombstone) ++past_.values;
       // Skip a record that is older than all requests, unless one can touch it by key or by lease.
-      const std::optional<KeyId> key =
-          revision <= old && kv.lease == 0 ? keys_->find(kv.key) : keys_->add(kv.key);
+      const std::optional<KeyId> key = keys_->find(kv.key, revision > old || kv.lease != 0);
       if (key) add_record(at, *key, kv);
       return {};
     });
@@ -359,8 +389,9 @@ Result<History> read_history(FileSystem& fs, const DataDir& dir, raft::Index aft
   return HistoryReader(fs, dir, after, std::nullopt).read();
 }
 
-Result<History> read_history(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
-  return read_history(fs, dir, std::max(founded_through(evidence), superseded_through(evidence)));
+Result<History> read_history(FileSystem& fs, const Evidence& evidence) {
+  return read_history(fs, evidence.paths,
+                      std::max(founded_through(evidence), superseded_through(evidence)));
 }
 
 Result<History> read_history(FileSystem& fs, const DataDir& dir, IndexRange range) {
@@ -378,7 +409,8 @@ Result<KeyNames> read_names(FileSystem& fs, const DataDir& dir, const Keys& keys
       out.add(found.mapped(), name);
   };
   if (missing.empty()) return out;
-  TRUSS_TRY(each_record(fs, dir.db, [&](const auto&, const bolt::KeyValue& pair) -> Result<> {
+  TRUSS_ASSIGN(OpenDb db, OpenDb::read(fs, dir.db));
+  TRUSS_TRY(db.each_record([&](const auto&, const bolt::KeyValue& pair) -> Result<> {
     TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
     offer(kv.key);
     return {};
@@ -389,23 +421,6 @@ Result<KeyNames> read_names(FileSystem& fs, const DataDir& dir, const Keys& keys
     return !missing.empty();
   }));
   return out;
-}
-
-Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) {
-  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
-  if (!keys) return {};
-  bolt::Cursor cursor = keys->cursor();
-  TRUSS_ASSIGN(auto pair, cursor.seek(schema::RevisionKey({from, 0}).view()));
-  while (pair) {
-    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
-    TRUSS_TRY(visit(at, *pair));
-    TRUSS_ASSIGN(pair, cursor.next());
-  }
-  return {};
-}
-
-Result<> each_record(FileSystem& fs, const std::string& path, const RecordVisit& visit) {
-  return with_tx(fs, path, [&](bolt::Tx& tx) { return each_record(tx, 0, visit); });
 }
 
 }  // namespace truss::waltool::history

@@ -4,8 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/schema/history.h"
-#include "truss/tool/names.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/salvage_mark.h"
 
@@ -22,7 +20,7 @@ std::optional<raft::Index> oldest_usable_backup(const Evidence& evidence,
 struct BackupPlan {
   std::string backup;
   std::uint64_t database_bytes = 0;  ///< the size of the backup without its hash
-  DataDir dir{};
+
   Evidence evidence{};
   Judgement judgement{};  ///< its repair must follow install_backup()
   /// The revisions that the backup lacks, as an incomplete salvage does, and that stay lost.
@@ -37,7 +35,7 @@ struct BackupPlan {
 /// and `judgement` describe the directory as it is.
 /// *Errors:* kCorruption if the backup is corrupt; kFailedPrecondition if it comes from another
 /// cluster or history, is newer than the WAL, or is older than oldest_usable_backup(); I/O.
-Result<BackupPlan> plan_backup_repair(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+Result<BackupPlan> plan_backup_repair(FileSystem& fs, const Evidence& evidence,
                                       const Judgement& judgement, const std::string& backup);
 
 /// Checks that the backup and the WAL lack no data, unless the operator has `accepted` that loss on
@@ -51,6 +49,6 @@ std::string backup_step(const BackupPlan& plan);
 /// Copies the backup to the place of the database. Returns the new name of the old database, or ""
 /// if there was none. *Errors:* kUnavailable if a member holds the WAL; I/O.
 /// *Durability:* everything is on disk. A crash leaves the old database, none, or the backup.
-Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const BackupPlan& plan);
+Result<std::string> install_backup(const Services& env, const BackupPlan& plan);
 
 }  // namespace truss::waltool

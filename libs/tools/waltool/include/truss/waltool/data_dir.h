@@ -2,13 +2,20 @@
 
 #include <string>
 
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
+#include "truss/common/process.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/tool/names.h"
 
 namespace truss::waltool {
 
 using datadir::DataDir;
+
+/// The system interfaces with which a command changes a member's files.
+struct Services {
+  FileSystem& fs;
+  tool::Names& names;
+  Process& process;
+};
 
 /// Returns `given`, the operator's `--wal-dir`. If that is empty and the member at `dir` has no
 /// `member/wal`, returns `wal` in its data directory if segments are there, or else "".

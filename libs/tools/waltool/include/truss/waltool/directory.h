@@ -34,7 +34,7 @@ class Directory {
   /// attempt; I/O.
   Result<Evidence> read(Depth depth, const Progress& progress);
   Result<Evidence> read(Depth depth = Depth::kFiles) { return read(depth, {}); }
-  const DataDir& paths() const { return paths_; }
+
   /// Invariant: read() has succeeded.
   const Evidence& evidence() const;
 
@@ -69,11 +69,10 @@ std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir);
 
 /// Returns one line for each file that Directory had to leave out without recording that in
 /// `evidence`. Call it only if no member is writing the files.
-std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
-                                       const Evidence& evidence);
+std::vector<std::string> ignored_files(FileSystem& fs, const Evidence& evidence);
 
 /// Returns one line for each unreadable part that `evidence` records, for commands whose own output
 /// does not list them.
-std::vector<std::string> unreadable_parts(const DataDir& dir, const Evidence& evidence);
+std::vector<std::string> unreadable_parts(const Evidence& evidence);
 
 }  // namespace truss::waltool

@@ -5,12 +5,8 @@
 #include <optional>
 #include <vector>
 
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
-#include "truss/raft/types.h"
-#include "truss/wal/record.h"
+#include "truss/apply/log_request.h"
 #include "truss/wal/scan.h"
-#include "truss/wal/segment.h"
 #include "truss/waltool/data_dir.h"
 
 namespace truss::waltool {
@@ -20,6 +16,22 @@ using namespace wal::inspect;
 
 class LogCoverage;
 
+using LoggedRequest = decltype(apply::LogRequest::op);
+
+/// Whether the request is a put, a deletion or a transaction.
+inline bool may_write_keys(const LoggedRequest& request) {
+  return std::holds_alternative<mvcc::PutRequest>(request) ||
+         std::holds_alternative<mvcc::DeleteRangeRequest>(request) ||
+         std::holds_alternative<mvcc::TxnRequest>(request);
+}
+
+/// Whether a fault of this kind concerns the bytes of one segment, and not the order of the log.
+inline bool lies_in_one_segment(FaultKind kind) {
+  using enum FaultKind;
+  return kind != kMissingSegment && kind != kReorderedSegment && kind != kBrokenChain &&
+         kind != kMissingEntries;
+}
+
 /// One entry of the log as it reads: what later entries replaced is left out.
 struct LogEntry {
   raft::Index index;
@@ -27,24 +39,36 @@ struct LogEntry {
   raft::EntryType type{};
   ByteView data;           ///< lives until the callback returns
   bool committed = false;  ///< some hard state of the log commits it
+
+  /// Decodes the payload as a member does. Returns monostate for a membership change and for
+  /// invalid data. Views in the result point into `data`.
+  LoggedRequest request() const;
+  /// Returns the ID of the lease that the entry revokes, or 0.
+  std::int64_t revoked_lease() const;
 };
+
+/// Returns the entry in `record`, if it has one. If it has a hard state, raises `*commit` to its
+/// commit index.
+std::optional<LogEntry> entry_in(const wal::Record& record, raft::Index* commit = nullptr);
+
+/// Leaves out the first of `names` if their successors begin at or before the entry `first`.
+std::vector<wal::SegmentName> segments_from(std::vector<wal::SegmentName> names, raft::Index first);
 
 /// Reads all entries in order, with bounded memory, in two passes: the first finds what was
 /// replaced later and what is committed. `visit` returns false to stop. Never writes, takes no
 /// lock. Skips corrupt regions, and records them in `coverage`.
 /// \param progress  told of the bytes read, twice the log at the end
+/// \param names  the segments to read, in this order; all of them if it is empty
 /// *Errors:* kNotFound without segments; I/O.
 Result<> each_entry(FileSystem& fs, const DataDir& dir,
                     const std::function<bool(const LogEntry&)>& visit,
                     const std::function<void(std::uint64_t)>& progress = {},
-                    LogCoverage* coverage = nullptr);
+                    LogCoverage* coverage = nullptr, std::vector<wal::SegmentName> names = {});
 
-/// The same of these segments in this order.
-Result<> each_entry_of(FileSystem& fs, const DataDir& dir,
-                       const std::vector<wal::SegmentName>& names,
-                       const std::function<bool(const LogEntry&)>& visit,
-                       const std::function<void(std::uint64_t)>& progress = {},
-                       LogCoverage* coverage = nullptr);
+/// Returns the first entry after `after` that `matches`, or 0. It reads as each_entry() does.
+Result<raft::Index> find_entry(FileSystem& fs, const DataDir& dir, raft::Index after,
+                               const std::function<bool(const LogEntry&)>& matches,
+                               std::vector<wal::SegmentName> names = {});
 
 /// The entries that are appended to a log while it is watched. *Thread:* one.
 class Follower {
@@ -62,8 +86,6 @@ class Follower {
 
  private:
   Result<bool> read_on(const wal::SegmentName& name, bool finished, const Visit& visit);
-  bool follows(const wal::Record& record) const;
-  bool take(const wal::Record& record, const Visit& visit);
 
   FileSystem& fs_;
   const DataDir dir_;

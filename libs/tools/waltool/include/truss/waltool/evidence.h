@@ -2,22 +2,18 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
-#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "truss/cluster/membership.h"
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
 #include "truss/recovery/etcd_start.h"
 #include "truss/recovery/recovery.h"
-#include "truss/schema/summary.h"
-#include "truss/tool/file_kind.h"
 #include "truss/wal/sync_record.h"
+#include "truss/waltool/database.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/replica_dir.h"
 
@@ -38,12 +34,6 @@ using wal::EntryRuns;
 using wal::IndexRange;
 using Outcome = recovery::StartForecast::Outcome;
 
-/// Reads the summary of a database, including its revision, without a lock.
-/// \param txid  the transaction to read, or 0 for the newest
-/// *Errors:* kCorruption, I/O.
-Result<schema::Summary> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid = 0);
-/// Returns the revision that a member serves from `db`, whose last records may be compacted.
-std::int64_t current_revision(const schema::Summary& db);
 /// Whether `error` shows a fault of the file itself, and not of the process that reads it.
 bool is_fault_of_file(const Error& error);
 /// All `.snap` files of the folder, newest first. *Errors:* I/O of the listing.
@@ -59,12 +49,6 @@ struct FullVolume {
   std::uint64_t needed_bytes = 0;
   bool lacks_inodes = false;
 };
-
-/// Checks the volumes of the WAL and of the database. It skips read-only volumes, volumes that
-/// report no size, and simulated file systems. It does not see the quota of a user.
-/// \param last_segment  the path of the WAL segment that the member would continue
-std::vector<FullVolume> find_full_volumes(FileSystem& fs, const DataDir& dir,
-                                          const std::string& last_segment);
 
 /// What Depth::kDatabase has found besides the condition of the database.
 struct Examination {
@@ -87,7 +71,20 @@ struct Examination {
   bool has_last_write = false;  ///< see ValueCheck
 };
 
+/// Whether --force-new-cluster has appended this change, which then has no request ID. etcd first
+/// discards the end of its WAL, even if the database has applied it.
+inline bool is_forced(const raft::ConfChange& change) {
+  return change.type == raft::ConfChangeType::kRemoveNode && change.id == 0;
+}
+
+/// A flipped bit in an ordinary entry, or a fault without entries, hides no membership change.
+inline bool may_hide_change(const Fault& fault) {
+  return !fault.no_entries && (fault.kind != FaultKind::kBitFlip || fault.suspects.size() != 1 ||
+                               fault.suspects.front().conf_change);
+}
+
 struct Evidence : recovery::StoredFiles {
+  DataDir paths{};
   /// If this is false, the operator has named only a WAL, and the database may be anywhere.
   bool has_data_dir = false;
   std::optional<wal::SyncRecord> synced{};
@@ -104,16 +101,41 @@ struct Evidence : recovery::StoredFiles {
 
   /// Whether this is a member's WAL whose database and `.snap` files were not seen.
   bool is_wal_only() const { return !has_snap_dir && !has_data_dir && !other_programs; }
+  /// Returns the database's consistent index, or 0 without a database.
+  raft::Index applied() const { return raft::Index(db ? db->meta.consistent_index : 0); }
+  bool has_usable_db() const { return db && !db_lost(); }
+  bool was_forced() const {
+    return std::ranges::any_of(conf_changes, is_forced, &ConfChangeAt::change);
+  }
+  /// Whether the WAL is intact from its first entry on, and the cluster has not begun with a
+  /// restore.
+  bool has_whole_history() const {
+    return founded_through(*this) == raft::Index() && entries.good_through({}) == entries.last();
+  }
+  /// Returns the evidence as it would be after a rollback to `examination.previous`.
+  Evidence rolled_back() const;
+  /// Returns the term of the entry, if the WAL has it intact.
+  std::optional<raft::Term> good_term(raft::Index index) const {
+    const auto* run = entries.find(index);
+    return run != nullptr && run->kind == EntryKind::kGood ? std::optional(run->term)
+                                                           : std::nullopt;
+  }
+  /// Returns the term that the entry or a snapshot record shows, even if it is corrupt, or 0.
+  raft::Term term_of(raft::Index index) const;
   /// Whether the WAL has an intact entry with this index and term.
-  bool has_entry(raft::SnapshotMark entry) const {
-    const auto* run = entries.find(entry.index);
-    return run != nullptr && run->kind == EntryKind::kGood && run->term == entry.term;
+  bool has_entry(raft::SnapshotMark entry) const { return good_term(entry.index) == entry.term; }
+  /// Whether the WAL has an intact entry of another term at the snapshot's index. The snapshot then
+  /// came from a leader, and says nothing about the entries of this WAL.
+  bool contradicts(raft::SnapshotMark snapshot) const {
+    return good_term(snapshot.index).value_or(snapshot.term) != snapshot.term;
   }
   /// Returns the last entry that the WAL has, or is known to have had.
   raft::Index last_known() const {
     return std::max({entries.last(), state.commit, synced_through});
   }
   bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }
+  /// Whether the member starts without its peers, and without a loss that it knows of.
+  bool member_starts() const { return member && member->outcome <= Outcome::kRepairs; }
   bool member_ends_at(Case row) const { return member && member->cases.back() == row; }
   /// Whether the directory may be the only copy of writes that its cluster has lost. The marker
   /// says so, unless the member would ignore it, as it does after a restore. No repair may change
@@ -121,12 +143,10 @@ struct Evidence : recovery::StoredFiles {
   bool holds_lost_writes() const {
     return !lost_commit.empty() && (!member || member_ends_at(Case::kLostCommit));
   }
-  bool member_passes(Case row) const {
-    return member && std::ranges::count(member->cases, row) > 0;
-  }
+  bool member_passes(Case row) const { return member && std::ranges::contains(member->cases, row); }
   /// Whether the member takes `row` for a WAL that has lost entries which the database has applied.
   bool ends_before_database(Case row) const {
-    return member_passes(row) && db && db->meta.consistent_index > last_known().value();
+    return member_passes(row) && applied() > last_known();
   }
   /// Whether a file or the member's decision shows that acknowledged entries may be missing.
   bool is_known_incomplete() const {
@@ -142,27 +162,22 @@ struct Evidence : recovery::StoredFiles {
   bool may_be_newly_restored() const {
     return member_would(Outcome::kStarts) &&
            examination.doubt == Examination::Doubt::kNoCommonWrite &&
-           db->meta.consistent_index == founded_through(*this).value();
+           applied() == founded_through(*this);
   }
 };
+
+/// Checks the volumes of the WAL and of the database. It skips read-only volumes, volumes that
+/// report no size, and simulated file systems. It does not see the quota of a user.
+std::vector<FullVolume> find_full_volumes(FileSystem& fs, const Evidence& evidence);
 
 /// Fails with kFailedPrecondition and the member's advice if Evidence::holds_lost_writes().
 Result<> check_no_lost_commit(const Evidence& evidence);
 
-/// Whether the WAL has an intact entry of another term at the snapshot's index. The snapshot then
-/// came from a leader, and says nothing about the entries of this WAL.
-bool contradicts_entry(const Evidence& e, raft::SnapshotMark snapshot);
 /// Returns the last snapshot record up to `committed` that contradicts an entry, or index 0.
 raft::SnapshotMark overruling_mark(const Evidence& e, raft::Index committed);
 /// Whether corruption that no crash can explain may have destroyed an entry that was acknowledged,
 /// although no file shows that. The entries up to `known` are accounted for.
 bool has_corrupt_end(const Evidence& evidence, raft::Index known);
-
-/// Whether --force-new-cluster has appended this change, which then has no request ID. etcd first
-/// discards the end of its WAL, even if the database has applied it.
-inline bool is_forced(const raft::ConfChange& change) {
-  return change.type == raft::ConfChangeType::kRemoveNode && change.id == 0;
-}
 
 // Checks that the database, the WAL and the `.snap` files come from the same cluster history. If
 // they do not, each file may be valid and the member may start, but it would serve data that no
@@ -173,6 +188,9 @@ struct Mismatch {
   /// The `.snap` file that does not match the WAL. Empty if the database is the mismatched file.
   std::string snap{};
 };
+
+/// Returns the IDs of all members that the WAL mentions. `e.identity` must be set.
+std::set<std::uint64_t> ids_in_log(const Evidence& e);
 
 /// Compares terms, members and `evidence.examination`. The result is empty if they all match.
 std::vector<Mismatch> mismatches_of(const Evidence& evidence);

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "truss/wal/scan.h"
+#include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
 
 namespace truss::waltool {
@@ -15,7 +15,7 @@ class LogCoverage {
   void add_entry(raft::Index index);
   /// Is called for each entry whose keys were needed.
   void add_request(raft::Index index, OperationKind kind);
-  void add_fault(const std::vector<wal::SegmentName>& names, const wal::inspect::Fault& fault);
+  void add_fault(const std::vector<wal::SegmentName>& names, const Fault& fault);
   void add_note(std::string note) { notes_.push_back(std::move(note)); }
 
   /// Adds the faults of the newest segment, which a Follower treats as the end of the WAL.
@@ -36,7 +36,7 @@ class LogCoverage {
  private:
   struct Place {
     wal::SegmentName segment;
-    wal::inspect::FaultKind kind;
+    FaultKind kind;
     std::uint64_t offset;
     bool maybe_transient;
     std::string detail;

@@ -16,15 +16,14 @@ struct AcceptedLosses {
 /// Checks that a new WAL that starts after the entry `base` loses no v2 key. Such keys exist only
 /// in the newest snapshot and in the entries after it.
 /// *Errors:* kFailedPrecondition, which names the flag that accepts the loss; I/O.
-Result<> check_no_v2_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                          raft::Index base);
+Result<> check_no_v2_keys(FileSystem& fs, const Evidence& evidence, raft::Index base);
 
 /// Replaces a refusal in `judgement` with a repair that gives up the lost entries, as a sole voter
 /// does with --force-new-cluster or after a torn write, or accepts an EndLoss::kUnrecorded. Returns
 /// one line that counts those entries, or an empty string if there is no such repair.
 /// *Errors:* kFailedPrecondition if the member would refuse the forced start too; I/O.
-Result<std::string> plan_discard(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                 bool drop_v2_keys, Judgement& judgement);
+Result<std::string> plan_discard(FileSystem& fs, const Evidence& evidence, bool drop_v2_keys,
+                                 Judgement& judgement);
 
 /// Checks that a WAL that ends at the entry `kept` lacks no entry that may have been acknowledged,
 /// unless the operator has `accepted` that. Returns a line that describes an accepted loss, or an

@@ -4,8 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/common/process.h"
-#include "truss/tool/names.h"
 #include "truss/waltool/evidence.h"
 
 /// Up to 3.5, etcd reads the membership from the `.snap` files and the WAL, so the member list in
@@ -33,7 +31,7 @@ std::string drift_text(const Evidence& evidence, const MemberDrift& drift);
 /// Corrects the database's member list in one transaction. The caller must hold the LogLock.
 /// Returns the path of a file that holds the previous list.
 /// *Errors:* kUnavailable if the database is in use; I/O. *Durability:* synced on return.
-Result<std::string> correct_member_list(FileSystem& fs, tool::Names& names, Process& process,
-                                        const DataDir& dir, const MemberDrift& drift);
+Result<std::string> correct_member_list(const Services& env, const DataDir& dir,
+                                        const MemberDrift& drift);
 
 }  // namespace truss::waltool

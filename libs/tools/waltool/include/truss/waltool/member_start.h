@@ -3,8 +3,6 @@
 #include <optional>
 #include <string>
 
-#include "truss/tool/names.h"
-#include "truss/waltool/judge.h"
 #include "truss/waltool/losses.h"
 
 /// Runs the member's own recovery code on a directory, so that walctl and the member agree.
@@ -16,14 +14,13 @@ using MemberStart = std::optional<recovery::StartForecast>;
 
 /// Takes no lock and writes nothing. `evidence` needs Depth::kDatabase, or Depth::kSnapDir if there
 /// is no WAL. With `accepted` losses, it forecasts repair_as_member().
-MemberStart forecast_member(FileSystem& fs, const DataDir& where, const Evidence& evidence,
+MemberStart forecast_member(FileSystem& fs, const Evidence& evidence,
                             const AcceptedLosses& accepted = {});
 
 /// Returns `evidence.member` for display. It adds what the member's code cannot know: corruption
 /// that only walctl finds, walctl's repairs, and files that the member cannot write. The verdict
 /// disregards the last, because the files may be a mounted backup.
-MemberStart describe_start(const DataDir& where, const Evidence& evidence,
-                           const Judgement& judgement);
+MemberStart describe_start(const Evidence& evidence, const Judgement& judgement);
 
 /// Checks for a dry run that the last WAL segment, and those of `paths` that exist, are writable.
 /// *Errors:* those of a read-only file system and of missing permissions.
@@ -31,12 +28,11 @@ Result<> check_writable(std::vector<std::string> paths, const Evidence& evidence
 
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
 /// Invariant: the plan is RepairKind::kRecover. Errors: those of recovery::repair_data_dir().
-Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
-                          const DataDir& where, const Evidence& evidence,
+Result<> repair_as_member(const Services& env, const Evidence& evidence,
                           const AcceptedLosses& accepted);
 
 /// Writes `member/lost-data`. *Errors:* I/O. *Durability:* the file is on disk.
-Result<> record_loss(FileSystem& fs, tool::Names& names, const DataDir& where);
+Result<> record_loss(const Services& env, const DataDir& where);
 
 const char* outcome_name(Outcome outcome);
 std::string member_start_text(const recovery::StartForecast& member);

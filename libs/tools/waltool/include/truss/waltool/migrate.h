@@ -1,6 +1,5 @@
 #pragma once
 
-#include "truss/common/process.h"
 #include "truss/waltool/evidence.h"
 
 /// The storage version of a stopped member: which release's buckets its db has.
@@ -17,11 +16,10 @@ struct Migration {
 /// *Errors:* kFailedPrecondition for a db of 3.4, which doesn't tell term and voters yet, unless
 /// the target is 3.5, which takes it as it is; I/O.
 /// *Source:* etcd server/storage/schema DetectSchemaVersion, etcdutl migrate.
-Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                 unsigned to_minor);
+Result<Migration> plan_migration(FileSystem& fs, const Evidence& evidence, unsigned to_minor);
 
 /// Writes the target's storage version into the db, or takes it out below 3.6.
 /// *Errors:* kUnavailable if log or db are in use; those of bolt. *Durability:* synced.
-Result<> migrate(FileSystem& fs, Process& process, const DataDir& dir, const Migration& migration);
+Result<> migrate(const Services& env, const DataDir& dir, const Migration& migration);
 
 }  // namespace truss::waltool

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "truss/common/bytes.h"
+#include "truss/common/prefix_end.h"
 #include "truss/raft/types.h"
 
 /// What an entry asks for, in words.
@@ -30,6 +31,11 @@ enum class OperationKind : std::uint8_t {
 /// `put`, `delete-range`, … as printed.
 std::string operation_name(OperationKind kind);
 
+/// Whether `key` is `first`, or with an `end`, is in the range of etcd's API from `first` to `end`.
+inline bool is_in_range(ByteView key, ByteView first, ByteView end) {
+  return end.empty() ? key == first : key >= first && (end == kOpenRangeEnd || key < end);
+}
+
 /// A key that an operation writes (or, of a range, reads). Views into the entry's data.
 struct Touch {
   OperationKind kind{};  ///< kPut, kDeleteRange or kRange
@@ -38,6 +44,12 @@ struct Touch {
   ByteView value;
   std::int64_t lease = 0;
   bool keeps_value = false;  ///< a put that leaves the value as it is, so `value` means nothing
+  bool on_success = true;    ///< the branch of the outermost transaction
+  bool reachable = true;     ///< false in the failure branch of a transaction without compares
+
+  bool writes(ByteView name) const {
+    return kind != OperationKind::kRange && is_in_range(name, key, range_end);
+  }
 };
 
 struct Operation {

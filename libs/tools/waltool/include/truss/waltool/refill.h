@@ -6,8 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
 #include "truss/raft/types.h"
 #include "truss/schema/history.h"
 #include "truss/waltool/data_dir.h"

@@ -4,13 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/cluster/member.h"
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
-#include "truss/common/process.h"
-#include "truss/raft/snapshot_mark.h"
-#include "truss/raft/types.h"
-#include "truss/tool/names.h"
 #include "truss/waltool/judge.h"
 
 /// Gives a stopped member's directory another membership, in place: the way on after a lost quorum.
@@ -47,29 +40,27 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
 
 /// Returns a text that is equal for all copies of one directory, and differs for other data. It
 /// reads all keys, without a lock. *Errors:* kCorruption; I/O.
-Result<std::string> content_id(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
+Result<std::string> content_id(FileSystem& fs, const Evidence& evidence);
 
 /// Makes the checks with which remember() begins, without a lock. *Errors:* those of remember().
-Result<> check_remember(FileSystem& fs, tool::Names& names, const DataDir& dir,
-                        const Evidence& evidence, const NewCluster& cluster);
+Result<> check_remember(const Services& env, const Evidence& evidence, const NewCluster& cluster);
 
 /// What remember() does or would do, a line each.
-std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
-                                        const RememberPlan& plan, const NewCluster& cluster);
+std::vector<std::string> remember_steps(const Evidence& evidence, const RememberPlan& plan,
+                                        const NewCluster& cluster);
 
 /// Does it. Returns what was done.
 /// *Errors:* kAlreadyExists if an earlier call can still be undone; kInvalidArgument for a cluster
 /// or a member that the directory knows already; kUnavailable if a process holds log or db; I/O.
 /// *Durability:* everything is on disk when it returns; after a crash on the way the directory is
 /// the old one, or takes no start before undo_remember().
-Result<std::vector<std::string>> remember(FileSystem& fs, tool::Names& names, Process& process,
-                                          const DataDir& dir, const Evidence& evidence,
+Result<std::vector<std::string>> remember(const Services& env, const Evidence& evidence,
                                           const RememberPlan& plan, const NewCluster& cluster);
 
 /// Puts everything back, also after a remember() that was broken off, and removes the undo file.
 /// *Errors:* kFailedPrecondition if a member has run on the directory since; kCorruption for a
 /// damaged undo file; kUnavailable; I/O. *Durability:* as remember().
-Result<std::vector<std::string>> undo_remember(FileSystem& fs, tool::Names& names, Process& process,
-                                               const DataDir& dir, const std::string& undo_file);
+Result<std::vector<std::string>> undo_remember(const Services& env, const DataDir& dir,
+                                               const std::string& undo_file);
 
 }  // namespace truss::waltool

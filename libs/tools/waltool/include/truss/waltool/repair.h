@@ -4,13 +4,8 @@
 #include <vector>
 
 #include "truss/apply/offline_apply.h"
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
-#include "truss/common/process.h"
 #include "truss/snap/v2_store.h"
-#include "truss/tool/names.h"
 #include "truss/tool/unfinished.h"
-#include "truss/wal/wal.h"
 #include "truss/waltool/losses.h"
 
 namespace truss::waltool {
@@ -27,51 +22,39 @@ class LogLock {
 
 /// Atomically exchanges the directories `wal` and `other`, and then moves back what is not a file
 /// of the log. *Errors:* I/O. *Durability:* the names in `wal` and in its parent are on disk.
-Result<> exchange_logs(FileSystem& fs, tool::Names& names, const std::string& wal,
-                       const std::string& other);
+Result<> exchange_logs(const Services& env, const std::string& wal, const std::string& other);
 
-/// A log being put together beside the old one: `WAL.walctl-tmp`.
-class NewLog {
- public:
-  /// \param conf_state     membership at `base`, null if unknown
-  /// \param segment_bytes  of disk taken ahead, and where it is cut
-  static Result<NewLog> create(FileSystem& fs, tool::Names& names, Process& process,
-                               const DataDir& dir, const wal::Identity& identity,
-                               raft::SnapshotMark base, const raft::ConfState* conf_state,
-                               std::uint64_t segment_bytes = wal::Options().segment_bytes);
+/// A log that is put together beside the old one, in `WAL.walctl-tmp`. It gets the good entries of
+/// the old log in (base, last], which must be without a gap.
+struct NewLog {
+  wal::Identity identity;
+  wal::SnapshotRecord base;
+  raft::Index last;
+  raft::HardState state;
+  std::uint64_t segment_bytes = 0;  ///< of disk taken ahead, and where it is cut
+  bool drops_conf_changes = false;  ///< put empty entries in the place of membership changes
 
-  /// Appends the good entries of the old log in (base, last], which must be without a gap.
-  /// \param drop_conf_changes  put empty entries in the place of membership changes
+  /// Writes it under its temporary name, which an interruption removes while the result exists.
   /// *Errors:* kCorruption if the log no longer reads as the evidence says; I/O.
-  Result<> copy(const Evidence& evidence, raft::Index last, bool drop_conf_changes);
-  /// Ends it with `state`; it is on disk under its temporary name.
-  Result<> finish(const raft::HardState& state);
+  /// *Durability:* it is on disk.
+  Result<tool::Unfinished> write(const Services& env, const Evidence& evidence) const;
   /// Puts it in the place of the old one, which gets the name `kept`. Atomic: at every instant
   /// there is one whole log or the other. *Durability:* names are on disk.
-  Result<> put_in_place(const std::string& kept);
+  static Result<> put_in_place(const Services& env, const DataDir& dir, const std::string& kept);
   /// Its folder while it is being put together.
-  static std::string path_of(const DataDir& dir);
-
- private:
-  NewLog(FileSystem& fs, tool::Names& names, const DataDir& dir, raft::SnapshotMark base,
-         std::unique_ptr<wal::Wal> wal)
-      : fs_(fs), names_(names), dir_(dir), base_(base), wal_(std::move(wal)) {}
-
-  FileSystem& fs_;
-  tool::Names& names_;
-  DataDir dir_;
-  raft::SnapshotMark base_;
-  std::unique_ptr<wal::Wal> wal_;
-  tool::Unfinished unfinished_{path_of(dir_)};
+  static std::string path_of(const DataDir& dir) { return dir.wal + ".walctl-tmp"; }
 };
 
 /// Streams the entries of `range`, all of which `evidence` shows to be intact. The result refers to
-/// the first three arguments, and fails with kCorruption if the WAL has changed since.
-apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                IndexRange range);
+/// the first two arguments, and fails with kCorruption if the WAL has changed since.
+apply::EntrySource entry_source(FileSystem& fs, const Evidence& evidence, IndexRange range);
+/// Calls apply::apply_offline() for the database `path`, which is a private copy.
+Result<> apply_entries(FileSystem& fs, const std::string& path, const apply::EntrySource& entries,
+                       const apply::Rollback& rollback = {},
+                       const apply::RevisionObserver& observe = {});
 /// Writes a `.snap` file at `mark`, with the owner of the db. Returns its conf state.
 /// *Errors:* I/O. *Durability:* file and name are on disk.
-Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,
+Result<raft::ConfState> save_snapshot(const Services& env, const DataDir& dir,
                                       raft::SnapshotMark mark,
                                       const snap::V2Membership& membership);
 
@@ -85,19 +68,17 @@ std::string unused_path(FileSystem& fs, const std::string& path);
 Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::string& path);
 
 /// What repair() does or would do, a line each.
-std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& evidence,
-                                      const Judgement& judgement);
+std::vector<std::string> repair_steps(const Evidence& evidence, const Judgement& judgement);
 
 /// Makes the checks with which repair() begins. *Errors:* kFailedPrecondition.
-Result<> check_repair(const DataDir& dir, const Evidence& evidence, const Judgement& judgement);
+Result<> check_repair(const Evidence& evidence, const Judgement& judgement);
 
 /// Carries out `judgement.repair`, and returns the steps. Every replaced file is kept under another
 /// name. After RepairKind::kRecover, or with `then_repairs_wal`, the caller must judge the files
 /// again. `accepted` applies to RepairKind::kRecover.
 /// *Errors:* kFailedPrecondition if the plan refuses; kUnavailable if a member holds the log; I/O.
 /// *Durability:* everything is on disk when it returns; a crash leaves the old log or the new one.
-Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Process& process,
-                                        const DataDir& dir, const Evidence& evidence,
+Result<std::vector<std::string>> repair(const Services& env, const Evidence& evidence,
                                         const Judgement& judgement,
                                         const AcceptedLosses& accepted = {});
 

@@ -7,9 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/common/error.h"
-#include "truss/common/file_system.h"
-#include "truss/raft/types.h"
 #include "truss/waltool/entries.h"
 
 /// Relates WAL entries, which have no revision numbers, to the revisions in the member's database.
@@ -58,7 +55,7 @@ struct KeyEvent {
 /// \param progress  called with the number of WAL bytes read so far
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,
                                           const std::function<bool(const LogEntry&)>& filter,
-                                          const std::function<void(std::uint64_t)>& progress = {},
-                                          LogCoverage* coverage = nullptr);
+                                          const std::function<void(std::uint64_t)>& progress,
+                                          LogCoverage& coverage);
 
 }  // namespace truss::waltool

@@ -4,8 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "truss/raft/types.h"
-#include "truss/waltool/data_dir.h"
 #include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
@@ -36,11 +34,11 @@ struct ValueCheck {
   std::string message() const;
 };
 
-/// Compares the values in `dir.db` with the puts in `dir.wal`. etcd's database has no checksums, so
+/// Compares the database's values with the WAL's puts. etcd's database has no checksums, so
 /// nothing else on a member reveals a changed value. A value counts as wrong only if the WAL covers
 /// its revision and no put accounts for it, whether or not that put took effect. Takes no lock, and
 /// holds about 100 bytes for each of the WAL's writes in memory. *Errors:* kCorruption; I/O.
-Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
+Result<ValueCheck> compare_values(FileSystem& fs, const Evidence& evidence);
 
 /// Gives each record with a known `entry` the logged value, in the file `dir.db`, and removes it
 /// from `wrong`. *Errors:* kCorruption; I/O. *Durability:* the changes are on disk.

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "truss/waltool/directory.h"
+#include "truss/waltool/repair.h"
 
 /// Brings a copy of a stopped member's database to the state that the member would serve as the
 /// only voter. The "tail" is the part of the WAL after the database's consistent index.
@@ -29,9 +30,13 @@ struct TailPlan {
 TailPlan plan_tail(const Evidence& evidence);
 
 struct WalTail {
-  /// `dir.db` is the database from which a restart would continue. That is a `.snap.db` file if the
-  /// WAL records a snapshot from the leader that the member has not installed yet.
-  DataDir dir;
+  /// Streams the planned entries for apply_entries(). It fails if the WAL has changed since.
+  apply::EntrySource entries(FileSystem& fs) const {
+    return entry_source(fs, evidence, {plan.applied + 1, plan.last});
+  }
+
+  /// `paths.db` is the database from which a restart would continue. That is a `.snap.db` file if
+  /// the WAL records a snapshot from the leader that the member has not installed yet.
   Evidence evidence;
   TailPlan plan;
 };
@@ -42,11 +47,6 @@ struct WalTail {
 /// unreadable; I/O.
 Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir,
                           Depth least = Depth::kFiles);
-
-/// Applies the planned entries to the file `copy` in `copy_files`, a copy of `tail.dir.db`.
-/// Errors: those of apply::apply_offline(); kCorruption if the WAL has changed since read_tail().
-Result<> apply_tail(FileSystem& fs, const WalTail& tail, FileSystem& copy_files,
-                    const std::string& copy);
 
 /// Returns a warning if the database at `db`, which has applied the entry `applied`, belongs to a
 /// member whose WAL has later entries or cannot be found. Returns an empty string otherwise.

@@ -1,39 +1,80 @@
 #include <algorithm>
-#include <memory>
+#include <ranges>
+#include <set>
 
 #include "history/matching.h"
 #include "number.h"
 #include "truss/bolt/meta_pages.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/history.h"
-#include "truss/schema/meta.h"
-#include "truss/schema/revision.h"
-#include "truss/tool/unlocked_files.h"
+#include "truss/common/crc32c.h"
+#include "truss/raft/codec.h"
 #include "truss/waltool/survey.h"
 
-// Compares the databases of several members in pairs, for `walctl survey`. Two databases match if
-// their common revisions have equal records, and if the entries that only one of them has applied
-// can explain its additional revisions.
+// Compares the WALs and the databases of several members in pairs, for `walctl survey`. Two
+// databases match if their common revisions have equal records, and if the entries that only one of
+// them has applied can explain its additional revisions.
 namespace truss::waltool {
 namespace {
 
+using raft::Index;
+
+/// Holds a checksum for each entry of a WAL. The checksum of a missing entry is 0.
+struct EntrySums {
+  Index first{};
+  std::vector<std::uint32_t> sums;
+
+  void add(const LogEntry& entry) {
+    if (sums.empty()) first = entry.index;
+    const char type = entry.type == raft::EntryType::kNormal ? 0 : 1;
+    const std::string head = std::to_string(entry.term.value()) + type;
+    sums.resize(entry.index.value() - first.value());  // fills a gap with zeros
+    sums.push_back(std::max(crc32c(entry.data, crc32c(head)), 1U));
+  }
+  Index end() const { return first + sums.size(); }
+  std::uint32_t at(Index index) const { return sums[index.value() - first.value()]; }
+};
+
+std::optional<Index> first_difference(const EntrySums& a, const EntrySums& b) {
+  for (Index i = std::max(a.first, b.first); i < std::min(a.end(), b.end()); ++i)
+    if (a.at(i) != 0 && b.at(i) != 0 && a.at(i) != b.at(i)) return i;
+  return std::nullopt;
+}
+
+bool is_forced_removal(const LogEntry& entry) {
+  if (entry.type != raft::EntryType::kConfChange) return false;
+  const auto change = raft::decode_conf_change(entry.data);
+  return change && is_forced(*change);
+}
+
+Result<> read_divergent_entries(FileSystem& fs, const DataDir& dir, Divergence& divergence) {
+  std::set<std::string, std::less<>> keys;
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    if (entry.index < divergence.first) return true;
+    divergence.last = entry.index;
+    divergence.alone |= is_forced_removal(entry);
+    for (const Touch& touch : decode_operation(entry.type, entry.data).touches)
+      if (touch.kind != OperationKind::kRange && !keys.contains(touch.key)) keys.emplace(touch.key);
+    return true;
+  }));
+  divergence.wrote.count = keys.size();
+  divergence.wrote.keys.assign_range(keys | std::views::take(WrittenKeys::kMaxListed));
+  return {};
+}
+
 struct ComparedDb {
   const DataDir& dir;
-  std::unique_ptr<bolt::DB> db{};
-  std::optional<bolt::Tx> tx{};
+  OpenDb db{};
   std::optional<bolt::Bucket> keys{};
   raft::Index applied{};
   std::int64_t compacted = 0;
   std::int64_t revision = 1;
 
   Result<> open(FileSystem& fs) {
-    TRUSS_ASSIGN(db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
-    TRUSS_ASSIGN(tx, db->begin_read());
-    TRUSS_ASSIGN(keys, tx->bucket(schema::bucket_name(schema::BucketId::kKey)));
-    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(*tx));
+    TRUSS_ASSIGN(db, OpenDb::read(fs, dir.db));
+    TRUSS_ASSIGN(keys, db.find(BucketId::kKey));
+    TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(db.tx));
     applied = raft::Index(meta.consistent_index);
     compacted = meta.compacted().value_or(0);
-    TRUSS_ASSIGN(revision, schema::current_revision(*tx));
+    TRUSS_ASSIGN(revision, schema::current_revision(db.tx));
     return {};
   }
 };
@@ -126,22 +167,61 @@ Result<std::string> settled_difference(FileSystem& fs, const DataDir& one, const
 /// Returns true if the member's database has applied entries that diverge from another member's.
 /// The WAL comparison already reports that case.
 bool has_diverged(const Survivor& s) {
-  return s.divergence.first > raft::Index(0) && s.divergence.first.value() <= s.consistent_index;
+  return s.divergence.first > raft::Index(0) && s.divergence.first <= s.files.applied();
 }
 
 }  // namespace
 
-Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
-                     std::vector<Survivor>& survivors) {
-  tool::UnlockedFiles files(fs);
+Result<> compare_histories(FileSystem& fs, std::vector<Survivor>& survivors) {
+  if (survivors.size() < 2) return {};
+  std::vector<EntrySums> sums(survivors.size());
+  for (std::size_t i = 0; i < survivors.size(); ++i) {
+    TRUSS_TRY(each_entry(fs, survivors[i].files.paths, [&](const LogEntry& entry) {
+      sums[i].add(entry);
+      return true;
+    }));
+  }
+  std::vector<std::vector<std::size_t>> others(survivors.size());
+  for (std::size_t i = 0; i < survivors.size(); ++i) {
+    Divergence& out = survivors[i].divergence;
+    for (std::size_t n = 0; n < survivors.size(); ++n) {
+      const auto differs = n == i ? std::nullopt : first_difference(sums[i], sums[n]);
+      if (!differs) continue;
+      others[i].push_back(n);
+      out.first = out.first == Index(0) ? *differs : std::min(out.first, *differs);
+    }
+    if (others[i].empty()) continue;
+    out.committed = survivors[i].commit >= out.first;
+    TRUSS_TRY(read_divergent_entries(fs, survivors[i].files.paths, out));
+    // If two members committed different entries at one index, only one can have had a majority.
+    out.majority = out.committed && !out.alone;
+  }
+  // Ranks the cost of discarding divergent entries. Entries committed by a majority rank highest.
+  const auto weight = [&](std::size_t n) {
+    const Divergence& other = survivors[n].divergence;
+    return std::tuple(other.majority, other.committed, other.last);
+  };
+  for (std::size_t i = 0; i < survivors.size(); ++i) {
+    if (others[i].empty()) continue;
+    Divergence& out = survivors[i].divergence;
+    out.other = std::ranges::max(others[i], {}, weight);
+    out.lacks = survivors[out.other].divergence.wrote;
+  }
+  return {};
+}
+
+Result<> compare_dbs(FileSystem& fs, std::vector<Survivor>& survivors) {
   for (std::size_t i = 0; i < survivors.size(); ++i) {
     for (std::size_t n = 0; n < i; ++n) {
       Survivor& a = survivors[n];
       Survivor& b = survivors[i];
-      if (!a.db_whole || !b.db_whole || (has_diverged(a) && has_diverged(b))) continue;
-      // Compare all records if a cluster was restored from a snapshot (`founded`).
+      if (!a.files.has_usable_db() || !b.files.has_usable_db() ||
+          (has_diverged(a) && has_diverged(b)))
+        continue;
+      // Compare all records if a cluster was restored from a snapshot.
+      const bool all = std::max(founded_through(a.files), founded_through(b.files)) > Index(0);
       TRUSS_ASSIGN(const std::string how,
-                   settled_difference(files, dirs[n], dirs[i], a.founded || b.founded));
+                   settled_difference(fs, a.files.paths, b.files.paths, all));
       if (how.empty()) continue;
       a.other_db = b.dir;
       b.other_db = a.dir;
