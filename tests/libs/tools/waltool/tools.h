@@ -6,10 +6,10 @@
 #include <map>
 #include <sstream>
 
-#include "../../../cmd/boltctl/commands.h"
-#include "../../../cmd/snapctl/commands.h"
-#include "../../../cmd/walctl/commands.h"
-#include "../../libs/tools/waltool/sim_names.h"
+#include "../../../../cmd/boltctl/commands.h"
+#include "../../../../cmd/snapctl/commands.h"
+#include "../../../../cmd/walctl/commands.h"
+#include "sim_names.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/snap/image.h"
 #include "truss/test_support/artefacts.h"
