@@ -4,16 +4,12 @@
 #include <algorithm>
 #include <functional>
 #include <map>
-#include <sstream>
 
 #include "../../cli/shared_export.h"
-#include "commands.h"
-#include "sim_names.h"
-#include "truss/bolt/bolt.h"
+#include "tools.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/coding.h"
 #include "truss/common/random.h"
-#include "truss/common/testing/sim_file_system.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
@@ -28,8 +24,6 @@
 using namespace truss;
 
 namespace {
-
-using Words = std::vector<std::string>;
 
 std::string nested(std::uint32_t field, const std::string& bytes) {
   std::string out;
@@ -117,7 +111,7 @@ struct History {
 };
 
 /// Creates data directories on a simulated disk and runs walctl on them.
-struct Site {
+struct Site : walctl_test::Tools {
   static datadir::DataDir place(const std::string& dir) { return datadir::DataDir::in_member(dir); }
 
   /// \param purged  the number of entries that only a snapshot covers
@@ -156,15 +150,12 @@ struct Site {
             .value();
     bolt::Tx tx = db->begin_write().value();
     REQUIRE(schema::create_buckets(tx));
-    const auto put = [&](ByteView bucket, ByteView key, const std::string& value) {
-      REQUIRE((**tx.bucket(bucket)).put(key, value));
-    };
-    put("meta", schema::kConsistentIndexKey, schema::encode_u64(applied));
-    put("meta", schema::kTermKey, schema::encode_u64(1));
+    walctl_test::put(tx, "meta", schema::kConsistentIndexKey, schema::encode_u64(applied));
+    walctl_test::put(tx, "meta", schema::kTermKey, schema::encode_u64(1));
     snap::V2Membership all = past.membership();
     if (served) all.members[0].client_urls = {"http://m:2379"};
     for (const auto& member : all.members)
-      put("members", schema::member_key(member.id), cluster::member_json(member));
+      walctl_test::put(tx, "members", schema::member_key(member.id), cluster::member_json(member));
     std::int64_t revision = 1;
     std::map<std::string, schema::KeyValueView> records;
     for (const History::Write& write : past.state_at(applied)) {
@@ -174,24 +165,19 @@ struct Site {
       if (write.value.empty()) kv = {};
       kv.key = write.key;
       kv.value = write.value;
-      put("key", schema::RevisionKey({revision, 0}, write.value.empty()).view(),
-          std::string(schema::encode_key_value(kv).view()));
+      walctl_test::put(tx, "key", schema::RevisionKey({revision, 0}, write.value.empty()).view(),
+                       std::string(schema::encode_key_value(kv).view()));
     }
     REQUIRE(tx.commit());
   }
-  int type(const Words& words, bool with_locks = false) {
-    std::ostringstream text;
-    tool::Console console{text, text};
+  int type(const std::string& line, bool with_locks = false) {
     FileSystem& files = with_locks ? static_cast<FileSystem&>(disk) : nfs;
-    const int code =
-        tool::run_tool(walctl::Commands({files, names, nfs, process, {}}).root(), words, console);
-    said = text.str();
-    return code;
+    const walctl_test::Output output = walctl_test::run_on(files, names, nfs, "walctl " + line);
+    said = output.err + output.out;
+    return output.code;
   }
   bool says(const std::string& part) const { return said.find(part) != std::string::npos; }
 
-  testing::SimFileSystem disk;
-  walctl_test::SimNames names{disk};
   tool_test::SharedExport nfs{disk};
   SystemProcess process;
   std::string said;
@@ -229,7 +215,7 @@ TEST_CASE("fsck: files of one history are CLEAN, and detectably mixed histories 
     site.write_log("/m", log, 0, purged)->close();
     site.write_db("/m", db, applied);
     site.write_snap("/m", snap, purged == 0 ? 2 : purged);
-    const int code = site.type({"fsck", "/m"});
+    const int code = site.type("fsck /m");
     INFO("seed ", seed, ": ", site.said);
     const bool one_cluster = db.first_id == log.first_id && snap.first_id == log.first_id;
     // A WAL does not record which backup its cluster was restored from.
@@ -254,10 +240,10 @@ TEST_CASE("fsck: detects a restored database combined with the old WAL on a sepa
     site.write_log("/old", old)->close();
     site.write_log("/m", old.restored_from(15))->close();
     site.write_db("/m", old.restored_from(15), 2);
-    CHECK(site.type({"fsck", "--wal-dir", "/old/wal", "/m"}) == 13);
+    CHECK(site.type("fsck --wal-dir /old/wal /m") == 13);
     CHECK_MESSAGE(site.says("snapctl restore"), site.said);
-    CHECK(site.type({"repair", "--wal-dir", "/old/wal", "/m"}, true) == 5);
-    CHECK(site.type({"fsck", "/m"}) == 0);
+    CHECK(site.type("repair --wal-dir /old/wal /m", true) == 5);
+    CHECK(site.type("fsck /m") == 0);
   }
 }
 
@@ -275,7 +261,7 @@ TEST_CASE("repair: accepts the backups of its own history, and changes nothing f
     site.write_log("/m", log, 0, kPurged)->close();
     REQUIRE(make_dirs(site.disk, "/b/snap"));
     site.write_db("/b", source.went_on(random, 3), applied);
-    const int code = site.type({"repair", "--backup", "/b/snap/db", "/m"}, true);
+    const int code = site.type("repair --backup /b/snap/db /m", true);
     INFO("seed ", seed, ": ", site.said);
     const bool in_range = applied >= kPurged && applied <= log.requests.size();
     if (code != 0) {
@@ -288,7 +274,7 @@ TEST_CASE("repair: accepts the backups of its own history, and changes nothing f
     CHECK((in_range && source.first_id == log.first_id));
     if (source.state_at(applied) != log.state_at(applied))
       CHECK(site.says("would be accepted too"));
-    CHECK(site.type({"fsck", "/m"}) == 0);
+    CHECK(site.type("fsck /m") == 0);
   }
   CHECK((accepted > 10 && rejected > 10));
 }
@@ -344,7 +330,7 @@ TEST_CASE("repair: the sync record does not commit entries that the lost end had
       CHECK(waltool::judge(evidence).lost ==
             std::vector<wal::IndexRange>{{raft::Index(10), raft::Index(15)}});
       CHECK(waltool::plan_tail(evidence).entries() == 0);
-      CHECK_MESSAGE(site.type({"repair", "/m"}, true) == 5, site.said);
+      CHECK_MESSAGE(site.type("repair /m", true) == 5, site.said);
     }
   }
 }
@@ -365,9 +351,9 @@ TEST_CASE("repair: a leader's snapshot does not commit the entries that it contr
     committed = true;
   }
   site.log->close();
-  if (!committed) CHECK_MESSAGE(site.type({"fsck", "/m"}) == 0, site.said);
+  if (!committed) CHECK_MESSAGE(site.type("fsck /m") == 0, site.said);
   site.corrupt_applied_entry();
-  CHECK_MESSAGE(site.type({"repair", "/m"}, true) == (committed ? 5 : 0), site.said);
+  CHECK_MESSAGE(site.type("repair /m", true) == (committed ? 5 : 0), site.said);
   if (!committed) CHECK(site.evidence().state.commit == raft::Index(9));
 }
 
@@ -378,7 +364,7 @@ TEST_CASE("repair: a backup without a term does not commit the entries of a foll
     REQUIRE(site.disk.remove("/m/snap/db"));
     REQUIRE(make_dirs(site.disk, "/b/snap"));
     site.write_db("/b", site.past, applied);
-    const int code = site.type({"repair", "--backup", "/b/snap/db", "/m"}, true);
+    const int code = site.type("repair --backup /b/snap/db /m", true);
     CHECK_MESSAGE(code == (applied == 9 ? 0 : 5), site.said);
     CHECK(site.says("records no term") == (applied == 15));
   }
@@ -422,7 +408,7 @@ TEST_CASE("survey: reports no loss only if the members were restored from the sa
       site.write_log("/m" + std::to_string(n), members[n], n)->close();
       site.write_db("/m" + std::to_string(n), members[n], 2 + random.below(4), true);
     }
-    REQUIRE(site.type({"survey", "/m0", "/m1"}) == 0);
+    REQUIRE(site.type("survey /m0 /m1") == 0);
     CHECK_MESSAGE(site.says("no entry that is known to be committed") == same, "seed ", seed, ": ",
                   site.said);
   }
@@ -441,21 +427,20 @@ TEST_CASE("fsck: concurrent writes by a running member are not reported as corru
       Site::append(*log, past, past.requests.size());
       site.write_db("/m", past, past.requests.size());
     };
-    CHECK_MESSAGE(site.type({"fsck", "/m"}) == 0, site.said);
+    CHECK_MESSAGE(site.type("fsck /m") == 0, site.said);
   }
 }
 
 TEST_CASE("stale members in the database are reported for each release and removed") {
-  for (const Words& mend :
-       {Words{"repair", "/m"}, Words{"migrate", "--target-version", "3.5", "/m"}}) {
+  for (const char* mend : {"repair /m", "migrate --target-version 3.5 /m"}) {
     SeededRandom random(1);
     const History past = History().went_on(random, 10);
     Site site;
     site.write_log("/m", past, 0, 4)->close();
     site.write_db("/m", History{.first_id = 2}, 2);
     site.write_db("/m", past, 12);
-    for (const char* command : {"fsck", "info"}) {
-      site.type({command, "/m"});
+    for (const char* command : {"fsck /m", "info /m"}) {
+      site.type(command);
       CHECK_MESSAGE(site.says("3.6.18         reads the wrong member list from the database, which "
                               "still lists member 3"),
                     site.said);
@@ -463,7 +448,7 @@ TEST_CASE("stale members in the database are reported for each release and remov
     CHECK_MESSAGE(site.type(mend, true) == 0, site.said);
     CHECK(waltool::member_ids(waltool::read_db(site.disk, "/m/snap/db")->membership.members) ==
           waltool::MemberIds{{1, false}, {2, false}});
-    CHECK(site.type({"fsck", "/m"}) == 0);
+    CHECK(site.type("fsck /m") == 0);
     CHECK_FALSE(site.says("next:"));
   }
 }
@@ -475,7 +460,7 @@ TEST_CASE("fsck: unreadable files and another program's WAL are not reported as 
   for (const char* closed : {"/m", "/m/wal", "/m/snap", "/m/snap/db",
                              "/m/snap/0000000000000001-0000000000000002.snap"}) {
     site.nfs.closed = closed;
-    CHECK(site.type({"fsck", "/m"}) == 3);
+    CHECK(site.type("fsck /m") == 3);
     CHECK_MESSAGE(site.says("ermission"), site.said);
   }
   wal::Options options{.sync_record = false};
@@ -484,6 +469,6 @@ TEST_CASE("fsck: unreadable files and another program's WAL are not reported as 
   wal::Wal::create(site.disk, site.process, "/raft/wal-v3-encrypted", nested(2, "a node"), options)
       .value()
       ->close();
-  CHECK(site.type({"fsck", "/raft"}) == 0);
+  CHECK(site.type("fsck /raft") == 0);
   CHECK(site.says("belongs to another program"));
 }

@@ -1,22 +1,11 @@
 #include "corpus.h"
 
-#include <doctest/doctest.h>
-
 #include <algorithm>
-
-#include "truss/common/testing/sim_file_system.h"
-#include "truss/waltool/directory.h"
 
 namespace truss::walctl_test {
 
 waltool::Evidence evidence_of(const Files& files, const Beside& beside) {
-  truss::testing::SimFileSystem fs;
-  REQUIRE(fs.make_dir("/wal").has_value());
-  for (const auto& [name, bytes] : files) {
-    const auto file = fs.open("/wal/" + name, {.write = true, .create = true}).value();
-    REQUIRE(file->pwrite(bytes, 0).has_value());
-  }
-  auto evidence = waltool::Directory(fs, {"/wal", "", ""}).read().value();
+  auto evidence = BareWal(files).evidence();
   evidence.has_snap_dir = true;
   if (beside.db) {
     evidence.database = {waltool::DatabaseCondition::kReadable};

@@ -9,7 +9,7 @@
 #include "truss/test_support/soak.h"
 #include "truss/tool/exit_code.h"
 
-namespace truss::agreement_test {
+namespace truss::walctl_test {
 namespace {
 
 constexpr std::size_t kPage = 4096;
@@ -351,4 +351,4 @@ TEST_CASE("all tools give one answer about a damaged file") {
   CHECK((detected > 0 || seeds.size() == 1));
 }
 
-}  // namespace truss::agreement_test
+}  // namespace truss::walctl_test

@@ -2,19 +2,15 @@
 
 #include <filesystem>
 
-#include "../../../cmd/walctl/walctl.h"
-#include "truss/bolt/bolt.h"
-#include "truss/schema/buckets.h"
+#include "tools.h"
 #include "truss/schema/history.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
-#include "truss/test_support/artefacts.h"
-#include "truss/test_support/temp_dir.h"
-#include "truss/waltool/directory.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/value_check.h"
 
 using namespace truss;
+using namespace truss::walctl_test;
 
 namespace {
 
@@ -26,42 +22,43 @@ struct PlainPuts {
   }
 
   void lose(std::initializer_list<std::int64_t> revisions) {
-    const auto db = bolt::DB::open(files, temp / "m/member/snap/db", {}).value();
-    auto tx = db->begin_write().value();
-    auto keys = tx.bucket(schema::bucket_name(schema::BucketId::kKey)).value().value();
-    for (const std::int64_t revision : revisions)
-      REQUIRE(keys.remove(schema::RevisionKey({revision, 0}).view()));
-    REQUIRE(tx.commit());
+    change_db(files, db, [&](bolt::Tx& tx) {
+      for (const std::int64_t revision : revisions)
+        REQUIRE(tx.bucket("key").value()->remove(schema::RevisionKey({revision, 0}).view()));
+    });
   }
 
   /// Changes the record of `revision`, and returns its original key.
   std::string change(std::int64_t revision, const auto& edit) {
-    const auto db = bolt::DB::open(files, temp / "m/member/snap/db", {}).value();
-    auto tx = db->begin_write().value();
-    auto keys = tx.bucket(schema::bucket_name(schema::BucketId::kKey)).value().value();
-    const schema::RevisionKey at({revision, 0});
-    auto kv = schema::decode_key_value(keys.get(at.view()).value().value()).value();
-    std::string key(kv.key);
-    edit(kv);
-    REQUIRE(keys.put(at.view(), schema::encode_key_value(kv).view()));
-    REQUIRE(tx.commit());
+    std::string key;
+    change_db(files, db, [&](bolt::Tx& tx) {
+      const schema::RevisionKey at({revision, 0});
+      auto kv = schema::decode_key_value(tx.bucket("key").value()->get(at.view())->value()).value();
+      key = kv.key;
+      edit(kv);
+      put(tx, "key", at.view(), schema::encode_key_value(kv).view());
+    });
     return key;
   }
 
   /// Marks the missing revisions as compacted, as salvage does.
   void mark_missing() {
-    const auto db = bolt::DB::open(files, temp / "m/member/snap/db", {}).value();
-    auto tx = db->begin_write().value();
-    REQUIRE(schema::mark_missing_compacted(tx, schema::missing_history(tx).value()));
-    REQUIRE(tx.commit());
+    change_db(files, db, [](bolt::Tx& tx) {
+      REQUIRE(schema::mark_missing_compacted(tx, schema::missing_history(tx).value()));
+    });
+  }
+
+  Output walctl(const std::string& command) {
+    tool::PosixNames names;
+    SystemClock clock;
+    return run_on(files, names, clock, "walctl " + command + " " + temp / "m");
   }
 
   void check_forecast() {
-    const std::string report = walctl_test::run({"fsck", temp / "m"}).out;
-    CAPTURE(report);
-    CHECK(report.find("A Truss member starts: it does not notice the missing") !=
-          std::string::npos);
-    CHECK(report.find("etcd cannot start") == std::string::npos);
+    const Output report = walctl("fsck");
+    CAPTURE(report.out);
+    CHECK(report.says("A Truss member starts: it does not notice the missing"));
+    CHECK_FALSE(report.says("etcd cannot start"));
   }
 
   waltool::Evidence examined() {
@@ -71,6 +68,7 @@ struct PlainPuts {
 
   test_support::TempDir temp;
   PosixFileSystem files;
+  const std::string db = temp / "m/member/snap/db";
 };
 
 }  // namespace
@@ -120,11 +118,11 @@ TEST_CASE("fsck: does not promise a repair that would leave revisions missing") 
   member.lose({20, 21, 22});
   const std::string segment = member.temp / "m/member/wal/0000000000000000-0000000000000000.wal";
   REQUIRE(member.files.open(segment, {.write = true}).value()->pwrite("corrupt", 30 << 20));
-  const std::string report = walctl_test::run({"fsck", member.temp / "m"}).out;
-  CAPTURE(report);
-  CHECK(report.find("\nUNKNOWN") != std::string::npos);
-  CHECK(report.find("already lacks stay missing") != std::string::npos);
-  CHECK(report.find("next: boltctl salvage") != std::string::npos);
-  CHECK(walctl_test::run({"repair", member.temp / "m"}).code != 0);
+  const Output report = member.walctl("fsck");
+  CAPTURE(report.out);
+  CHECK(report.says("\nUNKNOWN"));
+  CHECK(report.says("already lacks stay missing"));
+  CHECK(report.says("next: boltctl salvage"));
+  CHECK(member.walctl("repair").code != 0);
   CHECK(member.files.stat(segment));
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "corpus.h"
-#include "truss/common/testing/sim_file_system.h"
 #include "truss/test_support/soak.h"
 
 using namespace truss;
@@ -22,17 +21,14 @@ const ModelLog& small_log() {
 
 /// Returns the type and the data of each record that a scan trusts.
 auto good_records(const Files& files) {
-  truss::testing::SimFileSystem fs;
-  REQUIRE(fs.make_dir("/wal"));
-  for (const auto& [name, bytes] : files)
-    REQUIRE(fs.open("/wal/" + name, {.write = true, .create = true}).value()->pwrite(bytes, 0));
+  BareWal log(files);
   std::vector<std::pair<wal::RecordType, std::string>> records;
   const auto add = [&](const wal::inspect::ScannedRecord& scanned) {
     if (scanned.trust == wal::inspect::Trust::kGood)
       records.emplace_back(scanned.record.type, scanned.record.data);
   };
-  const auto names = wal::inspect::segments_of(fs, "/wal").value();
-  REQUIRE(wal::inspect::scan(fs, "/wal", names, {add, [](const auto&) {}, {}}));
+  const auto names = wal::inspect::segments_of(log.disk, "/wal").value();
+  REQUIRE(wal::inspect::scan(log.disk, "/wal", names, {add, [](const auto&) {}, {}}));
   return records;
 }
 

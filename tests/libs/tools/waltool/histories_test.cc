@@ -8,8 +8,7 @@
 #include "truss/waltool/directory.h"
 #include "truss/waltool/survey.h"
 
-using namespace truss;
-using namespace truss::waltool;
+namespace truss::waltool::histories_test {
 
 namespace {
 
@@ -88,3 +87,5 @@ TEST_CASE("histories: an old leader's uncommitted entries rank below committed o
   CHECK(divergences[1].majority);
   CHECK(divergences[0].lacks.count == 1);
 }
+
+}  // namespace truss::waltool::histories_test

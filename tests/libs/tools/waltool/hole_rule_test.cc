@@ -3,10 +3,8 @@
 #include <algorithm>
 
 #include "corpus.h"
-#include "truss/common/testing/sim_file_system.h"
 #include "truss/test_support/soak.h"
 #include "truss/wal/maintenance.h"
-#include "truss/waltool/directory.h"
 
 // The rule that tells a torn tail from damage (docs/decisions/0023), tried on logs as etcd's writer
 // makes them: what a power failure may leave of the last save must never be called damage; sectors
@@ -34,13 +32,9 @@ struct Found {
   bool walctl = false;
 };
 Found judge_hole(const ModelLog& log, const std::string& bytes) {
-  truss::testing::SimFileSystem fs;
-  REQUIRE(fs.make_dir("/wal").has_value());
-  const auto file = fs.open("/wal/" + log.names[0], {.write = true, .create = true}).value();
-  REQUIRE(file->pwrite(bytes, 0).has_value());
-  const auto hole = wal::find_hole(fs, "/wal").value();
-  const auto evidence = waltool::Directory(fs, {"/wal", "", ""}).read().value();
-  return {hole && hole->synced, evidence.synced_through > raft::Index(0)};
+  BareWal left({{log.names[0], bytes}});
+  const auto hole = wal::find_hole(left.disk, "/wal").value();
+  return {hole && hole->synced, left.evidence().synced_through > raft::Index(0)};
 }
 
 /// Offsets of the records of one save: what is written between two syncs.

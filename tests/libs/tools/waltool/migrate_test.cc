@@ -4,7 +4,6 @@
 
 #include "sim_member.h"
 #include "sim_names.h"
-#include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
 #include "truss/waltool/directory.h"
@@ -26,11 +25,7 @@ struct MigratedMember {
     dir = member_dir(disk);
   }
   void put(ByteView key, const std::string& value) {
-    const auto db = bolt::DB::open(disk, dir.db, {}).value();
-    auto tx = db->begin_write().value();
-    auto meta = tx.bucket(schema::bucket_name(schema::BucketId::kMeta)).value().value();
-    REQUIRE(meta.put(key, value).has_value());
-    REQUIRE(tx.commit().has_value());
+    change_db(disk, dir.db, [&](bolt::Tx& tx) { walctl_test::put(tx, "meta", key, value); });
   }
   Result<waltool::Migration> plan(unsigned minor) {
     return waltool::plan_migration(disk, waltool::Directory(disk, dir).read().value(), minor);

@@ -6,21 +6,19 @@
 #include "truss/waltool/judge.h"
 #include "truss/waltool/member_start.h"
 
-// Verdicts that depend on the WAL, the `.snap` files and the database together. The interop tests
-// produce the same states by corrupting data directories that etcd wrote.
+// Verdicts that depend on the WAL, the `.snap` files and the database together, for the states that
+// tests/e2e/repair/test_corruption.py does not produce by corrupting directories that etcd wrote.
 
-using namespace truss;
-using namespace truss::waltool;
+namespace truss::waltool::start_test {
 
 namespace {
 
 constexpr std::uint64_t kSelf = 7;
 
-SnapFacts snap_at(std::uint64_t index, bool readable = true) {
+SnapFacts snap_at(std::uint64_t index) {
   SnapFacts out{.name = std::to_string(index) + ".snap",
                 .mark = {raft::Index(index), raft::Term(2)}};
-  out.readable = readable;
-  out.error = readable ? "" : "empty file";
+  out.readable = true;
   out.members = {{kSelf, false}};
   return out;
 }
@@ -53,11 +51,9 @@ void without_db(Evidence& e) {
   e.db.reset();
 }
 
-void damaged_db(Evidence& e) { e.database = {DatabaseCondition::kCorrupt, "page 7 is zero"}; }
-
 /// Marks the last transaction as corrupt. The previous one is intact and at entry `applied`.
 void torn_db(Evidence& e, std::uint64_t applied) {
-  damaged_db(e);
+  e.database = {DatabaseCondition::kCorrupt, "page 7 is zero"};
   e.examination.previous = e.db;
   e.examination.previous->meta.consistent_index = applied;
 }
@@ -69,44 +65,6 @@ bool says(const Judgement& judgement, const std::string& what) {
 
 }  // namespace
 
-TEST_CASE(
-    "start: a database older than the newest snapshot is repairable if the WAL covers the gap") {
-  Evidence e = member();
-  e.db->meta.consistent_index = 40;
-  const Judgement whole = judge(e);
-  CHECK(whole.verdict == Verdict::kSafeTrim);
-  CHECK(says(whole, "failed to find database snapshot file"));
-  CHECK(whole.repair.kind == RepairKind::kRebuild);
-  CHECK(whole.repair.base.index == raft::Index(30));
-  e = member(61);
-  e.db->meta.consistent_index = 40;
-  const Judgement purged = judge(e);
-  CHECK(purged.verdict == Verdict::kLost);
-  CHECK(purged.lost.empty());
-  CHECK(purged.purged == std::vector<IndexRange>{{raft::Index(41), raft::Index(60)}});
-}
-
-TEST_CASE("start: without a database, the WAL must go back to the first entry") {
-  for (const bool empty : {false, true}) {
-    CAPTURE(empty);
-    Evidence e = member();
-    without_db(e);
-    if (empty) e.database = {DatabaseCondition::kEmpty};
-    CHECK(judge(e).verdict == Verdict::kSafeTrim);
-    CHECK(judge(e).repair.base.index == raft::Index(0));
-    CHECK(judge(e).repair.aside.size() == (empty ? 1 : 0));
-    e.marks.resize(1);
-    e.snaps.clear();
-    CHECK(judge(e).verdict ==
-          Verdict::kClean);  // like a member that was killed in its first second
-    Evidence later = member(61);
-    without_db(later);
-    CHECK(judge(later).verdict == Verdict::kLost);
-    CHECK(judge(later).lost.empty());
-    CHECK(judge(later).purged == std::vector<IndexRange>{{raft::Index(1), raft::Index(60)}});
-  }
-}
-
 TEST_CASE("start: losing the database loses the keys that came from a restored snapshot") {
   Evidence e = member();
   e.conf_changes = {{raft::Index(1), {}}};
@@ -116,32 +74,6 @@ TEST_CASE("start: losing the database loses the keys that came from a restored s
   without_db(e);
   CHECK(judge(e).verdict == Verdict::kLost);
   CHECK(says(judge(e), "restored from a snapshot"));
-}
-
-TEST_CASE("start: a corrupt database is rebuilt from a complete WAL, or else left to salvage") {
-  Evidence e = member();
-  damaged_db(e);
-  const Judgement whole = judge(e);
-  CHECK(whole.verdict == Verdict::kSafeTrim);
-  CHECK(says(whole, "page 7 is zero"));
-  CHECK(whole.repair.aside == std::vector<std::string>{"db"});
-  e = member(61);
-  damaged_db(e);
-  CHECK(judge(e).verdict == Verdict::kUnknown);
-  CHECK(judge(e).repair.kind == RepairKind::kRefused);
-}
-
-TEST_CASE("start: an unreadable .snap is reported, and matters only if startup needs it") {
-  Evidence e = member(51);
-  e.snaps = {snap_at(90, false), snap_at(60)};
-  CHECK(judge(e).verdict == Verdict::kClean);
-  CHECK(says(judge(e), "90.snap is unusable: empty file"));
-  e.snaps = {snap_at(90, false), snap_at(60, false)};
-  const Judgement none = judge(e);
-  CHECK(none.verdict == Verdict::kCovered);
-  CHECK(none.repair.base.index == raft::Index(95));
-  CHECK(none.repair.new_snapshot);
-  CHECK(none.repair.aside.size() == 2);
 }
 
 TEST_CASE("start: a received database is used only if startup would switch to it") {
@@ -280,3 +212,5 @@ TEST_CASE("start: the oldest usable backup is the one after which the WAL has ev
     CHECK_FALSE(oldest());
   }
 }
+
+}  // namespace truss::waltool::start_test

@@ -5,8 +5,7 @@
 #include <algorithm>
 #include <random>
 
-using namespace truss;
-using namespace truss::waltool;
+namespace truss::waltool::survey_test {
 
 namespace {
 
@@ -162,3 +161,5 @@ TEST_CASE("survey: a member that has everything in a snapshot is not ranked behi
   CHECK(both.front().dir == "joined");
   CHECK(both.front().last_term == raft::Term(2));
 }
+
+}  // namespace truss::waltool::survey_test

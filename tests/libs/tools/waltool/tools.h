@@ -3,23 +3,21 @@
 #include <doctest/doctest.h>
 
 #include <filesystem>
-#include <map>
 #include <sstream>
 
 #include "../../../../cmd/boltctl/commands.h"
 #include "../../../../cmd/snapctl/commands.h"
 #include "../../../../cmd/walctl/commands.h"
+#include "files.h"
 #include "sim_names.h"
-#include "truss/common/testing/sim_file_system.h"
+#include "truss/common/join.h"
 #include "truss/snap/image.h"
 #include "truss/test_support/artefacts.h"
 #include "truss/test_support/contents.h"
 #include "truss/test_support/temp_dir.h"
 
 /// Runs boltctl, snapctl and walctl in this process, on stored files that etcd and Truss wrote.
-namespace truss::agreement_test {
-
-using Files = std::map<std::string, std::string>;  ///< The keys are absolute paths.
+namespace truss::walctl_test {
 
 inline constexpr const char* kDatabase = "/data/member/snap/db";
 inline constexpr const char* kSnapshot = "/backup.db";
@@ -32,44 +30,36 @@ struct Output {
   bool says(ByteView text) const { return (out + err).find(text) != std::string::npos; }
 };
 
-/// A simulated disk with the three tools.
-class Tools {
- public:
-  explicit Tools(const Files& files) {
-    REQUIRE(make_dirs(disk, "/var/tmp"));  // The readers replay a WAL there.
-    for (const auto& [path, bytes] : files) {
-      REQUIRE(make_dirs(disk, parent_path(path)));
-      REQUIRE(disk.open(path, {.write = true, .create = true}).value()->pwrite(bytes, 0));
-    }
-  }
+/// Runs a command on `files`. The words of `line` are separated by spaces, and the first one names
+/// the tool.
+inline Output run_on(FileSystem& files, tool::Names& names, Clock& clock, const std::string& line) {
+  std::vector<std::string> words = split(line, ' ');
+  const std::string program = words.front();
+  words.erase(words.begin());
+  std::ostringstream out, err;
+  tool::Console console{out, err};
+  SystemProcess process;
+  const auto run = [&](const auto& commands) {
+    return tool::run_tool(commands.root(), words, console);
+  };
+  const int code = program == "boltctl" ? run(boltctl::Commands({files, clock}))
+                   : program == "snapctl"
+                       ? run(snapctl::Commands({files, clock, 1, {}}))
+                       : run(walctl::Commands({files, names, clock, process, {}}));
+  return {code, out.str(), err.str()};
+}
 
-  /// The words of `line` are separated by spaces, and the first one names the tool.
-  Output run(const std::string& line) {
-    std::istringstream stream(line);
-    std::string program;
-    std::vector<std::string> words;
-    stream >> program;
-    for (std::string word; stream >> word;) words.push_back(word);
-    std::ostringstream out, err;
-    tool::Console console{out, err};
-    int code = 0;
-    if (program == "boltctl") {
-      code = tool::run_tool(boltctl::Commands({disk, clock_}).root(), words, console);
-    } else if (program == "snapctl") {
-      code = tool::run_tool(snapctl::Commands({disk, clock_, 1, {}}).root(), words, console);
-    } else {
-      const walctl::Commands commands({disk, names_, clock_, process_, {}});
-      code = tool::run_tool(commands.root(), words, console);
-    }
-    return {code, out.str(), err.str()};
+/// A simulated disk with the three tools.
+struct Tools {
+  explicit Tools(const Files& files = {}) {
+    REQUIRE(make_dirs(disk, "/var/tmp"));  // The readers replay a WAL there.
+    put_files(disk, files);
   }
+  Output run(const std::string& line) { return run_on(disk, names, clock, line); }
 
   testing::SimFileSystem disk;
-
- private:
-  walctl_test::SimNames names_{disk};
-  SystemClock clock_;
-  SystemProcess process_;
+  SimNames names{disk};
+  SystemClock clock;
 };
 
 /// Returns the files below `directory` as those of /data, without most of their preallocated zeros.
@@ -118,4 +108,4 @@ inline std::string without_hash(const std::string& snapshot) {
   return snapshot.substr(0, snapshot.size() - snap::kImageHashBytes);
 }
 
-}  // namespace truss::agreement_test
+}  // namespace truss::walctl_test

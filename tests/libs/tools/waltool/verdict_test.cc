@@ -8,7 +8,7 @@
 #include "truss/schema/revision.h"
 #include "truss/tool/exit_code.h"
 
-namespace truss::agreement_test {
+namespace truss::walctl_test {
 namespace {
 
 Files replaced(Files files, const std::string& path, const std::string& from,
@@ -24,12 +24,7 @@ Files replaced(Files files, const std::string& path, const std::string& from,
 Files changed_member(const std::function<void(bolt::Tx&)>& change,
                      Files files = stored().etcd_member) {
   Tools tools(files);
-  {
-    const auto db = bolt::DB::open(tools.disk, kDatabase, {.no_grow_sync = true}).value();
-    bolt::Tx tx = db->begin_write().value();
-    change(tx);
-    REQUIRE(tx.commit());
-  }
+  change_db(tools.disk, kDatabase, change);
   files[kDatabase] = read_file(tools.disk, kDatabase).value();
   return files;
 }
@@ -44,10 +39,6 @@ Files changed_snapshot(const std::function<void(bolt::Tx&)>& change) {
     return Result<>();
   }));
   return {{kSnapshot, with_hash(image)}};
-}
-
-void put(bolt::Tx& tx, ByteView bucket, ByteView key, ByteView value) {
-  REQUIRE(tx.bucket(bucket).value().value().put(key, value));
 }
 
 /// Adds a new key. The newest revision of etcd's member is 271.
@@ -209,4 +200,4 @@ TEST_CASE("compact says how to get space on a full volume, also under the name d
   CHECK(tools.disk.list("/data/member/snap").value().size() == 2);
 }
 
-}  // namespace truss::agreement_test
+}  // namespace truss::walctl_test
