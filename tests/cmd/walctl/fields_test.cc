@@ -72,6 +72,14 @@ TEST_CASE("fields: legacy requests, empty ones, and what is neither") {
   CHECK(fields_text("\x18\x01", Values::kShown) == "???");
 }
 
+TEST_CASE("fields: a put whose user name is not UTF-8 is not shown as a legacy request") {
+  etcdserverpb::InternalRaftRequest request = put("k", "v");
+  request.mutable_header()->set_username("name");
+  std::string payload = request.SerializeAsString();
+  payload[payload.find("name")] = '\xff';
+  CHECK(fields_text(payload, Values::kShown) == "???");
+}
+
 TEST_CASE("fields: hidden are values when asked for, passwords always") {
   CHECK(shown(put("k", "secret"), Values::kHidden) ==
         "header:<ID:8 > put:<key:\"k\" value:<6 B> > ");

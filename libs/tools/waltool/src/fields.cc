@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "truss/apply/log_request.h"
 #include "truss/common/escape_table.h"
 #include "truss/display/protobuf_log.h"
 #include "truss/proto/legacy.pb.h"
@@ -19,37 +20,16 @@ using google::protobuf::Message;
 using google::protobuf::Reflection;
 using tool::Values;
 
-/// Go refuses a field with a foreign wire type, C++ counts it among the unknown ones.
-bool strict(const Message& message) {
-  const Reflection& reflection = *message.GetReflection();
-  const auto& unknown = reflection.GetUnknownFields(message);
-  for (int i = 0; i < unknown.field_count(); ++i) {
-    if (message.GetDescriptor()->FindFieldByNumber(unknown.field(i).number())) return false;
-  }
-  std::vector<const FieldDescriptor*> fields;
-  reflection.ListFields(message, &fields);
-  return std::ranges::all_of(fields, [&](const FieldDescriptor* field) {
-    if (field->cpp_type() != FieldDescriptor::CPPTYPE_MESSAGE) return true;
-    if (!field->is_repeated()) return strict(reflection.GetMessage(message, field));
-    const int count = reflection.FieldSize(message, field);
-    for (int i = 0; i < count; ++i)
-      if (!strict(reflection.GetRepeatedMessage(message, field, i))) return false;
-    return true;
-  });
-}
-
-template <class T>
-std::unique_ptr<Message> parsed(ByteView payload) {
-  auto out = std::make_unique<T>();
-  const bool whole = out->ParseFromArray(payload.data(), static_cast<int>(payload.size()));
-  return whole && strict(*out) ? std::move(out) : nullptr;
-}
-
-/// *Source:* etcd applyEntryNormal: the new form if it parses, else the legacy one.
+/// The member's decoder chooses the form, because it rejects a field with a wrong wire type as etcd
+/// does, whereas the generated parser would count that field among the unknown ones.
 std::unique_ptr<Message> parse(ByteView payload) {
   display::silence_protobuf_log();  // It would report names that are not UTF-8.
-  auto out = parsed<etcdserverpb::InternalRaftRequest>(payload);
-  return out ? std::move(out) : parsed<etcdserverpb::Request>(payload);
+  const auto request = apply::decode_log_request(payload);
+  if (!request) return nullptr;
+  std::unique_ptr<Message> out = std::make_unique<etcdserverpb::InternalRaftRequest>();
+  if (request->is_bare) out = std::make_unique<etcdserverpb::Request>();
+  return out->ParseFromArray(payload.data(), static_cast<int>(payload.size())) ? std::move(out)
+                                                                               : nullptr;
 }
 
 bool is_secret(ByteView name) {
@@ -214,12 +194,8 @@ std::string fields_text(ByteView payload, Values values) {
 }
 
 void write_fields(tool::JsonWriter& json, ByteView payload, Values values) {
-  const auto message = parse(payload);
-  if (!message) {
-    json.null();
-    return;
-  }
-  write_object(json, *message, values);
+  if (const auto message = parse(payload)) return write_object(json, *message, values);
+  json.null();
 }
 
 }  // namespace truss::waltool
