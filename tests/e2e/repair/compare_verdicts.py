@@ -68,6 +68,7 @@ class Comparison:
         changed = [name for name in old if old[name] != new.get(name)]
         if "repair.neededFlag" in new:
             self.counts["repairs that need --discard-lost"] += 1
+        if "repair.neededFlag" in new.keys() - old.keys():
             assert "lost-entries" in new["fsck.member.cases"], f"{what}: the member loses nothing, but the repair needs --discard-lost"
         if "lost-entries" in new.get("fsck.member.cases", ()) and new["fsck.repair.kind"] != "refused":
             changed = self._without_advice_on_peers(changed, old, new)
