@@ -47,7 +47,8 @@ class OwnedMember final : public DefaultMember {
 
   bool is_removed(raft::NodeId id) const override { return owner_.is_removed(id); }
   void call_extension(cluster::ExtensionRequest request, cluster::ExtensionReply done) override {
-    done(request.name == kDescribeRequest ? Result<std::string>(owner_.describe()) : no_data());
+    done(request.name == kDescribeRequest ? Result<std::string>(owner_.describe(request.body))
+                                          : no_data());
   }
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(std::optional<std::uint64_t> size) override {
     return owner_.receive_file(size);
@@ -92,9 +93,10 @@ Result<std::unique_ptr<NodeQueries>> NodeQueries::open(FileSystem& files, Runtim
   return self;
 }
 
-void NodeQueries::describe(const std::string& url, Duration timeout,
+void NodeQueries::describe(const std::string& url, std::string request, Duration timeout,
                            Queries::Callback<std::string> done) {
-  queries_->call_extension(url, {ClusterId(), kDescribeRequest, {}}, timeout, std::move(done));
+  queries_->call_extension(url, {ClusterId(), kDescribeRequest, std::move(request)}, timeout,
+                           std::move(done));
 }
 
 struct Endpoint::Impl {

@@ -102,7 +102,10 @@ Result<> LogDirectory::recover(const Options& options, ByteView metadata,
   const bool raised = wal::commit_applied(log, options.raft.applied);
   if (log.hard_state.commit > from.index + log.entries.size()) {
     return lost("neither the WAL nor a snapshot has the committed entry " +
-                std::to_string(log.hard_state.commit.value()));
+                std::to_string(log.hard_state.commit.value()) +
+                (raised ? ", which the application's state says that it has applied (a new "
+                          "directory needs an empty state)"
+                        : ""));
   }
   wal_ = std::move(opened->wal);
   if (raised) wal_->append(log.hard_state, {});

@@ -62,6 +62,12 @@ class Relay:
                 end.shutdown(socket.SHUT_RDWR)
             end.close()
 
+    @staticmethod
+    def _sender(request):
+        """A raft request names its sender in a header, and a query in the first field of its body."""
+        header, field = re.search(rb"(?i)x-server-from: (\w+)", request), re.search(rb"(?s)\r\n\r\n\x08(.)", request)
+        return int(header[1], 16) if header else field[1][0] if field else 0
+
     def _accept(self):
         with contextlib.suppress(OSError):
             while True:
@@ -71,8 +77,7 @@ class Relay:
         far = socket.socket()
         with contextlib.suppress(OSError):
             far.connect(("127.0.0.1", self.node.port))
-            sender = re.search(rb"(?i)x-server-from: (\w+)", near.recv(4096, socket.MSG_PEEK))
-            pair = {self.node.id, int(sender[1], 16) if sender else 0}
+            pair = {self.node.id, self._sender(near.recv(4096, socket.MSG_PEEK))}
             for end in near, far:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             background(self._copy, far, near, pair)

@@ -69,7 +69,7 @@ def test_a_failed_apply_stops_the_node_and_loses_nothing(lab):
     node.call("fail")
     assert node.call("put", "a", 1).code == "unknown"
     assert "failed to apply a command: as requested" in node.wait_for_event("stop")
-    assert node.call("put", "a", 2).code == "Unavailable"
+    assert node.call("put", "a", 2).code == "Canceled"
     node.close()
     assert node.start().get("a") == "1"
 
@@ -91,7 +91,7 @@ def test_a_new_voter_catches_up_as_a_learner_and_a_removed_leader_stops(lab, sta
     leader = cluster.roles()[0]
     other = next(node for node in cluster.nodes if node is not leader)
     other.insist("remove", leader.id)
-    assert leader.wait_for_event("stop").startswith("NotFound") and leader.call("put", "a", 1).code == "Unavailable"
+    assert leader.wait_for_event("stop").startswith("NotFound") and leader.call("put", "a", 1).code == "Canceled"
     other.insist("put", "a", 2)
     assert "was removed; choose a new ID" in other.refusal("add", leader.id, leader.url).text
     leader.close()
@@ -139,6 +139,57 @@ def test_a_wiped_node_stops_even_if_it_is_created_again(lab):
     assert "has already run in another directory" in wiped.start().wait_for_event("stop")
     assert not any(text != "ok 0" for tag, text in witness.events if tag == "leader"), "the wiped node has voted"
     assert first.start().get("started") == "3"
+
+
+@pytest.mark.parametrize("first", ["the survivor", "the new pair"])
+def test_a_majority_that_was_created_again_does_not_change_the_survivor(lab, first):
+    cluster = Cluster(lab, relayed=True)
+    survivor, *pair = cluster.nodes
+    for node in pair:
+        wait_for(lambda: "AlreadyExists" in _join_elsewhere(cluster, node, survivor), "the record of the node's start")  # noqa: B023
+    survivor.insist("put", "a", "real")
+    cluster.isolated = survivor.id
+    if first == "the new pair":
+        survivor.kill()
+    for node in pair:
+        node.kill()
+    for node in pair:
+        node.dir = lab.unique_path("again")
+        node.process = None
+        assert not cluster.create(node)
+        node.start()
+    pair[0].write(1500)
+    pair[0].insist("put", "a", "fake")
+    cluster.isolated = None
+    if first == "the new pair":
+        survivor.start()
+    for node in pair:
+        assert "has already run in another directory" in node.wait_for_event("stop")
+    survivor.kill()
+    assert not survivor.prepare("reset")
+    assert survivor.start().get("a") == "real" and survivor.get("k0") == ""
+
+
+def test_a_large_forwarded_command_gets_its_turn_on_a_busy_leader(lab):
+    cluster = Cluster(lab, relayed=True, election_ms=1000)
+    cluster.delay = 0.01
+    leader, follower, _ = cluster.roles()
+    for busy, other in (leader, follower), (follower, leader):
+        load = busy.send("load", "k", 10**9, 10, 10, 8)
+        other.write(3, size=100_000)
+        busy.call("halt")
+        assert load.ok
+
+
+def test_a_learner_is_promoted_although_every_batch_outlasts_the_election_timeout(lab):
+    cluster = Cluster(lab, size=1, election_ms=100)
+    [leader] = cluster.nodes
+    added = cluster.join(leader)
+    for node in leader, added:
+        node.call("slow", 400)
+    leader.send("load", "k", 10**9, 10, 10, 4)
+    leader.insist("add", added.id, added.url)
+    assert leader.members == ["1", "2"]
 
 
 def _join_elsewhere(cluster, node, through):

@@ -14,6 +14,7 @@
 #include <map>
 #include <mutex>
 #include <sstream>
+#include <thread>
 
 #include "../../../examples/key_value_state.h"
 #include "truss/replica/node.h"
@@ -82,6 +83,7 @@ class State final : public replica::StateMachine {
 
   Result<> apply(std::span<replica::Command> batch) override {
     blocked.wait(true);
+    std::this_thread::sleep_for(std::chrono::milliseconds(delay_ms));
     if (failing) return fail(Code::kInternal, "as requested");
     std::vector<std::string> data;
     for (const replica::Command& command : batch) {
@@ -107,6 +109,7 @@ class State final : public replica::StateMachine {
 
   std::atomic<bool> blocked{false};
   std::atomic<bool> failing{false};
+  std::atomic<int> delay_ms{0};
 
  private:
   MemoryState memory_;
@@ -188,6 +191,7 @@ void handle(Node& node, State& state, std::atomic<bool>& halted, const std::stri
     while (clients-- > 0) Load::run(load);
   } else {
     if (verb == "halt") halted = true;
+    if (verb == "slow") state.delay_ms = std::stoi(first);
     if (verb == "fail") state.failing = true;
     if (verb == "block" || verb == "unblock") state.blocked = verb == "block";
     state.blocked.notify_all();

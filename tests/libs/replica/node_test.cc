@@ -68,6 +68,8 @@ TEST_CASE("the blocking calls of a node return results, and fail in a callback")
   CHECK(one.node->propose("", Duration::max()) == "3");
   CHECK(one.node->read([&] { return one.state.value; }, kPatience) == 3);
   CHECK(one.node->read([] {}, kPatience));
+  CHECK_THROWS_AS((void)one.node->read([] { return std::string().at(1); }, kPatience),
+                  std::out_of_range);
   CHECK(one.node->status().members == std::vector{one.self});
   std::promise<Code> nested;
   one.node->read([&](const Result<>&) { nested.set_value(one.node->propose("x").error().code); },
@@ -98,6 +100,21 @@ TEST_CASE("a node rejects calls beyond its limit, and ends the waiting ones when
   one.state.blocked.notify_all();
   one.node.reset();
   CHECK(results == Calls::kMaxCalls);
+}
+
+TEST_CASE("a callback that always retries does not prevent the destruction of its node") {
+  SoleNode one;
+  Node& node = *one.node;
+  std::atomic<Code> last{Code::kOk};
+  const std::function<void()> retry = [&] {
+    node.read([&](const Result<>& result) {
+      if (!result) last = result.error().code;
+      retry();
+    });
+  };
+  retry();
+  one.node.reset();
+  CHECK(last == Code::kCanceled);
 }
 
 TEST_CASE("a node keeps its log while its snapshots fail") {

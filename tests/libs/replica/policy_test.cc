@@ -71,6 +71,9 @@ TEST_CASE("a reset is refused while a quorum runs or a peer has a newer log") {
   CHECK(check_reset(at(1, 10), {at(4, 10)}));
   CHECK(!check_reset(at(1, 10), {at(4, 11)}));
   CHECK(!check_reset(at(1, 10), {at(2, 9)}));
+  Description recreated = at(2, 99);
+  recreated.incarnation = 99;
+  CHECK(check_reset(at(1, 10), {recreated}));
   Description stranger = at(2, 99);
   stranger.membership.cluster_id = stranger.membership.origin_id = 8;
   CHECK(check_reset(at(1, 10), {stranger}));

@@ -8,6 +8,7 @@ namespace {
 
 /// Each expiry reads the whole table.
 constexpr Duration kExpiryInterval = std::chrono::milliseconds(5);
+constexpr int kMaxDirectCalls = 64;
 /// A longer timeout would overflow the clock.
 constexpr Duration kLongestTimeout = std::chrono::years(100);
 
@@ -34,14 +35,20 @@ void Calls::add(Number number, SharedBytes request, Duration timeout, Done<std::
   refuse(std::move(done), std::move(why));
 }
 
-/// A direct call could recurse without end if the callback retries, so it is the last resort.
+/// A direct call recurses if the callback retries, so it is the last resort, and its depth is
+/// bounded. During the node's destruction, that bound ends a retry loop that would never stop.
 void Calls::refuse(Done<std::string> done, Error why) {
   if (!done) return;
   std::unique_lock lock(mutex_);
-  if (detached_ || undelivered_ >= kMaxCalls) {
+  thread_local int depth = 0;
+  if ((detached_ || undelivered_ >= kMaxCalls) && depth < kMaxDirectCalls) {
     lock.unlock();
-    return done(Unexpected(std::move(why)));
+    ++depth;
+    done(Unexpected(std::move(why)));
+    --depth;
+    return;
   }
+  if (detached_) return;
   ++undelivered_;
   callbacks_.post([this, done = std::move(done), why = std::move(why)]() mutable {
     --undelivered_;
@@ -132,7 +139,8 @@ void Calls::fail_where(const std::function<std::optional<Error>(const Call&)>& e
 
 Error Calls::interruption(Stage stage, Code unknown, const std::string& reason) const {
   if (stage == Stage::kQueued || effects_ == Effects::kNone)
-    return {Code::kUnavailable, "the " + name_ + " was not carried out: " + reason};
+    return {closed_ ? Code::kCanceled : Code::kUnavailable,
+            "the " + name_ + " was not carried out: " + reason};
   return {unknown, "the outcome of the " + name_ + " is unknown: " + reason};
 }
 
@@ -172,11 +180,14 @@ void Calls::expire() {
       next = std::min(next, call.deadline);
       return std::nullopt;
     }
-    return interruption(call.stage, Code::kDeadlineExceeded,
-                        call.stage == Stage::kQueued
-                            ? "no leader was ready for it before the timeout"
-                        : call.stage == Stage::kSent ? "no quorum confirmed it before the timeout"
-                                                     : "it was still in progress at the timeout");
+    return interruption(
+        call.stage, Code::kDeadlineExceeded,
+        call.stage == Stage::kQueued
+            ? "it was still waiting for a leader or for a busy state machine at the timeout"
+        : call.stage == Stage::kSent
+            ? "the leader, which may be overloaded or lack a quorum, did not confirm it before the "
+              "timeout"
+            : "the state machine or another node was still working on it at the timeout");
   });
   timer_at_ = MonoTime::max();
   arm(std::max(next, now + kExpiryInterval));

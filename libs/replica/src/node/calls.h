@@ -75,8 +75,8 @@ class Calls {
   Done<std::string> erase(Table::iterator call);
   void fail_where(const std::function<std::optional<Error>(const Call&)>& error_of);
   void arm(MonoTime deadline);
-
   Error interruption(Stage stage, Code unknown, const std::string& reason) const;
+
   void expire();
 
   Executor& callbacks_;

@@ -5,6 +5,12 @@
 #include "node/policy.h"
 
 namespace truss::replica {
+namespace {
+
+/// The state machine may be slow on every node, so its speed must not decide on a promotion.
+constexpr Duration kCatchUpTimeout = std::chrono::hours(1);
+
+}  // namespace
 
 void ChangeRequests::submit(raft::RawNode& raft, raft::NodeId leader) {
   request_own_change();
@@ -84,7 +90,7 @@ void ChangeRequests::request_own_change() {
   const auto request = [this, timeout](ChangeRequest::Kind kind) {
     node_.request_change(
         {kind, {.id = node_.self.id, .incarnation = node_.self.incarnation}},
-        [this](const auto&) { changing_itself_ = false; }, timeout);
+        [this](const auto&) { changing_itself_ = false; }, kCatchUpTimeout);
   };
   if (own->incarnation == 0) return request(ChangeRequest::Kind::kStart);
   node_.read(

@@ -76,14 +76,15 @@ Result<> create_log(const Environment& env, const NodeOptions& options, NodeReco
 std::future<Result<Description>> ask(peer::NodeQueries& queries, const std::string& url) {
   std::promise<Result<Description>> promise;
   auto future = promise.get_future();
-  queries.describe(url, kQueryTimeout, [url, promise = std::move(promise)](auto response) mutable {
-    if (auto description = response ? decode_description(*response) : std::nullopt)
-      return promise.set_value(*std::move(description));
-    promise.set_value(
-        fail(Code::kUnavailable, "no node responds at " + url + " (" +
-                                     (response ? "malformed response" : response.error().message) +
-                                     "); pass the URL of a running member"));
-  });
+  queries.describe(
+      url, {}, kQueryTimeout, [url, promise = std::move(promise)](auto response) mutable {
+        if (auto description = response ? decode_description(*response) : std::nullopt)
+          return promise.set_value(*std::move(description));
+        promise.set_value(fail(Code::kUnavailable,
+                               "no node responds at " + url + " (" +
+                                   (response ? "malformed response" : response.error().message) +
+                                   "); pass the URL of a running member"));
+      });
   return future;
 }
 
@@ -96,7 +97,8 @@ std::vector<raft::Entry> entries_from(LogDirectory& log, raft::Index first) {
 }
 
 /// Describes the node as of its last entry, committed or not.
-Result<Description> describe_log(LogDirectory& log, const NodeOptions& options, raft::NodeId id) {
+Result<Description> describe_log(LogDirectory& log, const NodeOptions& options,
+                                 const NodeRecord& own) {
   const raft::Snapshot snapshot = log.snapshot();
   const auto header = snap::decode_state_header(snapshot.data.view());
   auto members = header ? decode_membership(header->members) : std::nullopt;
@@ -104,7 +106,10 @@ Result<Description> describe_log(LogDirectory& log, const NodeOptions& options, 
     return fail(Code::kFailedPrecondition,
                 options.dir + ": the node has not received any data; reset another node");
   }
-  Description self{id, *std::move(members), {snapshot.metadata.index, snapshot.metadata.term}};
+  Description self{own.id,
+                   *std::move(members),
+                   {snapshot.metadata.index, snapshot.metadata.term},
+                   own.incarnation};
   for (const raft::Entry& entry : entries_from(log, snapshot.metadata.index + 1)) {
     self.last_entry = {entry.index, entry.term};
     if (auto decision = decode_decision(entry)) self.membership = std::move(decision->membership);
@@ -197,7 +202,7 @@ Result<> reset_directory(const Environment& env, const NodeOptions& options,
   TRUSS_ASSIGN(const NodeRecord record, read_node_record(env.files, options.dir));
   LogDirectory log(env.files, env.process, env.logger, options.dir);
   TRUSS_TRY(open_log(log, options, record));
-  TRUSS_ASSIGN(const Description self, describe_log(log, options, record.id));
+  TRUSS_ASSIGN(const Description self, describe_log(log, options, record));
   const MemberRecord* known = self.membership.find(record.id);
   const MemberRecord own{.id = record.id,
                          .url = !url.empty() ? url

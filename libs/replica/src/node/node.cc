@@ -137,14 +137,18 @@ void Node::read(Done<> done, Duration timeout) {
 }
 
 Result<> Node::run_query(const std::function<void()>& query, Duration timeout) {
-  return impl_->block<void>([&](Done<> done) {
+  std::packaged_task<void()> task(query);
+  std::future<void> thrown = task.get_future();
+  TRUSS_TRY(impl_->block<void>([&](Done<> done) {
     read(
-        [&query, done = std::move(done)](Result<> confirmed) mutable {
-          if (confirmed) query();
+        [task = std::move(task), done = std::move(done)](Result<> confirmed) mutable {
+          if (confirmed) task();
           done(std::move(confirmed));
         },
         timeout);
-  });
+  }));
+  thrown.get();
+  return {};
 }
 
 void Node::add_member(const Member& member, Done<> done, Duration timeout) {

@@ -47,7 +47,12 @@ NodeLoop::NodeLoop(NodeContext& node, StateMachine& state, raft::Index durable_i
                 .on_space = [this] { node_.wake(); },
                 .on_failure = [this](Error why) { stop(std::move(why)); }}),
       snapshots_(node, log_, loop_, applies_, durable_index, [this](auto message, auto file) {
-        endpoint_->send_snapshot(std::move(message), std::move(file));
+        if (peer_checks_->trusts(message.to))
+          return endpoint_->send_snapshot(std::move(message), std::move(file));
+        node_.raft_executor->post([this, to = message.to] {
+          raft().report_snapshot(to, false);
+          snapshots_.on_sent(to, false);
+        });
       }) {
   node.iterate = [this] { iterate(); };
   node.stop = [this](Error why) {
@@ -126,6 +131,7 @@ void NodeLoop::tick() {
 /// Entries that were committed before a change of leader are handed over before calls fail for it.
 void NodeLoop::iterate() {
   if (halted_ || !endpoint_) return;
+  const raft::Index queued_before = queued_;
   for (bool again = true; again;) {
     if (leader_ != raft::kNoNode && !has_new_leader()) submit();
     Result<> processed = process();
@@ -138,6 +144,9 @@ void NodeLoop::iterate() {
     if (new_leader) follow_new_leader();
     again = new_leader || decisions_.decide(raft());
   }
+  // Raft has room again when it has handed entries over.
+  if (queued_ != queued_before && (submissions_.is_blocked() || node_.changes.has_queued()))
+    node_.wake();
   publish();
   requests_.finish_reached(leader_);
   snapshots_.advance();
@@ -284,12 +293,13 @@ void NodeLoop::shut_down() {
 // ReadyLoop::Owner
 
 void NodeLoop::send(std::vector<raft::Message> messages) {
+  if (!endpoint_) return;
   std::erase_if(messages, [this](const raft::Message& message) {
     if (message.type == raft::MessageType::kSnap) snapshots_.request(message);
-    return message.type == raft::MessageType::kSnap ||
+    return message.type == raft::MessageType::kSnap || !peer_checks_->trusts(message.to) ||
            acks_.is_redundant(message, log_.hard_state().commit);
   });
-  if (!endpoint_ || messages.empty()) return;
+  if (messages.empty()) return;
   // The messages may be for a member that the previous Ready has added.
   if (members_changed_ && !adopt_membership()) members_changed_ = true;
   endpoint_->send(std::move(messages));
@@ -353,7 +363,7 @@ void NodeLoop::finish_ready() {
 
 /// A follower that has no room drops entries, and the leader sends them again.
 bool NodeLoop::admit(const raft::Message& message) {
-  if (halted_ || node_.membership.was_removed(message.from) || !peer_checks_->admits(message))
+  if (halted_ || node_.membership.was_removed(message.from) || !peer_checks_->trusts(message.from))
     return false;
   if (message.type == raft::MessageType::kProp) {
     if (leader_ == node_.self.id) submissions_.hold_forwarded(message);
@@ -379,9 +389,12 @@ bool NodeLoop::is_removed(raft::NodeId id) const {
   return published_.membership.was_removed(id);
 }
 
-std::string NodeLoop::describe() const {
+std::string NodeLoop::describe(ByteView request) {
+  if (auto peer = decode_description(request))
+    node_.raft_executor->post([this, peer = *std::move(peer)] { peer_checks_->meet(peer); });
   const std::lock_guard lock(mutex_);
-  return encode_description({node_.self.id, published_.membership, published_.last_entry});
+  return encode_description(
+      {node_.self.id, published_.membership, published_.last_entry, node_.self.incarnation});
 }
 
 Result<std::unique_ptr<snap::DbReceiver>> NodeLoop::receive_file(

@@ -78,7 +78,7 @@ class NodeLoop final : ReadyLoop::Owner, peer::EndpointOwner {
   void on_snapshot_sent(raft::NodeId to, bool delivered) override;
   void on_removed() override;
   bool is_removed(raft::NodeId id) const override;
-  std::string describe() const override;
+  std::string describe(ByteView request) override;
   Result<std::unique_ptr<snap::DbReceiver>> receive_file(
       std::optional<std::uint64_t> size) override;
   std::unique_ptr<snap::DbReceiver> resume_file() override;

@@ -2,16 +2,18 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "node/context.h"
 #include "truss/peer/endpoint_owner.h"
 
 namespace truss::replica {
 
-/// Asks the peers what they know about this node, and stops it if it was removed, was left behind
-/// by a reset, or is a second directory with a used ID. Until its incarnation is in the log, a node
-/// takes no message from a peer that has not responded. A node that was wiped and created again
-/// thus never gives its vote to a peer that knew its predecessor. Thread: raft's.
+/// A node exchanges raft messages with a peer only after one of them has described itself to the
+/// other, and their histories agree. The one that starts later always asks, so a node that was
+/// wiped and created again neither votes for nor overwrites a peer that knew its predecessor. The
+/// queries are repeated, and also stop a node that was removed or left behind by a reset. Thread:
+/// raft's.
 class PeerChecks {
  public:
   PeerChecks(NodeContext& node, std::unique_ptr<peer::NodeQueries> queries)
@@ -19,22 +21,20 @@ class PeerChecks {
 
   /// Sends the queries that are due.
   void tick();
-  bool admits(const raft::Message& message) const;
+  /// Takes the description of a node that has asked or responded.
+  void meet(const Description& peer);
+  bool trusts(raft::NodeId id) const { return trusted_.contains(id); }
   void close() { queries_.reset(); }
 
  private:
-  struct Peer {
-    std::uint64_t next_query = 0;  ///< a tick
-    bool cleared = false;
-    bool reported = false;
-  };
-
-  bool is_recorded() const;
+  Description describe_self() const;
   void on_response(raft::NodeId id, const Result<std::string>& response);
 
   NodeContext& node_;
   std::unique_ptr<peer::NodeQueries> queries_;
-  std::map<raft::NodeId, Peer> peers_;
+  std::map<raft::NodeId, std::uint64_t> next_query_;  ///< a tick for each member
+  std::set<raft::NodeId> trusted_;  ///< A node that lags may not know all of them as members.
+  std::uint64_t strangers_ = 0;
 };
 
 /// The time that a peer has to respond to a query, including a new TLS connection.

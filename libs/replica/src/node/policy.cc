@@ -117,10 +117,24 @@ Result<> check_own_record(const Membership& membership, raft::NodeId id,
   const MemberRecord* member = membership.find(id);
   if (member == nullptr || member->incarnation == 0 || member->incarnation == incarnation)
     return {};
-  return fail(Code::kCorruption,
-              node_name(id) +
-                  " has already run in another directory, so this one lacks its votes and entries; "
-                  "remove the node, and join with a new ID");
+  return fail(
+      Code::kCorruption,
+      node_name(id) +
+          " has already run in another directory, with other votes and entries; keep the original "
+          "directory, or remove the node and join with a new ID");
+}
+
+bool share_history(const Description& a, const Description& b) {
+  const auto agrees = [](const Description& one, raft::NodeId id, std::uint64_t incarnation) {
+    const MemberRecord* known = one.membership.find(id);
+    return known == nullptr || known->incarnation == 0 || incarnation == 0 ||
+           known->incarnation == incarnation;
+  };
+  return a.membership.cluster_id == b.membership.cluster_id && agrees(a, b.id, b.incarnation) &&
+         agrees(b, a.id, a.incarnation) &&
+         std::ranges::all_of(a.membership.members, [&](const MemberRecord& member) {
+           return agrees(b, member.id, member.incarnation);
+         });
 }
 
 Result<> check_reset(const Description& self, const std::vector<Description>& peers) {
@@ -130,9 +144,10 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
   };
   std::vector<raft::NodeId> running;
   for (const Description& peer : peers) {
-    if (peer.membership.cluster_id == self.membership.cluster_id) {
+    if (share_history(self, peer)) {
       running.push_back(peer.id);
-    } else if (peer.membership.origin_id == self.membership.origin_id &&
+    } else if (peer.membership.cluster_id != self.membership.cluster_id &&
+               peer.membership.origin_id == self.membership.origin_id &&
                peer.membership.was_removed(self.id)) {
       return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
     }

@@ -22,6 +22,10 @@ Result<> check_quorum_after(const Membership& planned, const ChangeRequest& requ
 /// Errors: kNotFound if the node was removed; kCorruption if another directory has had the ID.
 Result<> check_own_record(const Membership& membership, raft::NodeId id, std::uint64_t incarnation);
 
+/// Whether two nodes belong to one cluster, and agree on the incarnations of its members. Nodes
+/// that were wiped and created again have the old cluster ID, but a history of their own.
+bool share_history(const Description& a, const Description& b);
+
 /// Returns the error with which a removed node stops.
 Error removal_of(raft::NodeId id);
 

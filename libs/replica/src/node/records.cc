@@ -44,6 +44,7 @@ constexpr auto kDescriptionLayout = [](auto& description, auto& field) {
   field(2, description.membership, kMembershipLayout);
   field(3, description.last_entry.index);
   field(4, description.last_entry.term);
+  field(5, description.incarnation);
 };
 
 constexpr auto kChangeRequestLayout = [](auto& request, auto& field) {

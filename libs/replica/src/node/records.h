@@ -14,7 +14,8 @@
 namespace truss::replica {
 
 inline constexpr std::size_t kMaxMembers = 64;
-inline constexpr std::size_t kMaxRemovedIds = 4096;
+inline constexpr std::size_t kMaxRemovedIds =
+    2048;  // A Description must fit into a request of 64 KiB.
 inline constexpr std::size_t kMaxUrlBytes = 512;
 
 struct MemberRecord {
@@ -63,11 +64,12 @@ struct NodeRecord {
 std::string encode_node_record(const NodeRecord& record);
 std::optional<NodeRecord> decode_node_record(ByteView bytes);
 
-/// A node's response to a peer's query.
+/// What two nodes tell each other before they exchange raft messages.
 struct Description {
   raft::NodeId id{};
   Membership membership{};
   raft::SnapshotMark last_entry{};
+  std::uint64_t incarnation = 0;
 };
 
 std::string encode_description(const Description& description);

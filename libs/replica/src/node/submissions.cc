@@ -17,22 +17,30 @@ std::uint64_t weight_of_batch(const std::vector<SharedBytes>& batch) {
 
 }  // namespace
 
+/// The two sources take turns, and a batch that does not fit keeps its turn. Smaller batches would
+/// otherwise use up the room that it waits for.
 void Submissions::propose(raft::RawNode& raft) {
-  propose_forwarded(raft);
-  Calls::Taken batch = node_.proposals.take(kProposalBatchBytes);
-  if (batch.numbers.empty()) return;
-  if (!raft.propose(batch.requests))
-    return node_.proposals.mark(batch.numbers, Calls::Stage::kQueued);
+  for (bool own_done = false; !own_done || !forwarded_.empty(); own_turn_ = !own_turn_) {
+    blocked_ = own_turn_ ? !propose_own(raft) : !forwarded_.empty() && !propose_forwarded(raft);
+    if (blocked_) return;
+    own_done |= own_turn_;
+  }
   if (node_.proposals.has_queued()) node_.wake();
 }
 
-void Submissions::propose_forwarded(raft::RawNode& raft) {
-  while (!forwarded_.empty()) {
-    std::vector<SharedBytes> copy = forwarded_.front();
-    if (!raft.propose(copy)) return;
-    forwarded_bytes_ -= weight_of_batch(forwarded_.front());
-    forwarded_.pop_front();
-  }
+bool Submissions::propose_own(raft::RawNode& raft) {
+  Calls::Taken batch = node_.proposals.take(kProposalBatchBytes);
+  if (batch.numbers.empty() || raft.propose(batch.requests)) return true;
+  node_.proposals.mark(batch.numbers, Calls::Stage::kQueued);
+  return false;
+}
+
+bool Submissions::propose_forwarded(raft::RawNode& raft) {
+  std::vector<SharedBytes> copy = forwarded_.front();
+  if (!raft.propose(copy)) return false;
+  forwarded_bytes_ -= weight_of_batch(forwarded_.front());
+  forwarded_.pop_front();
+  return true;
 }
 
 bool Submissions::reject_proposals(const Error& why) {

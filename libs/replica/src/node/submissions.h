@@ -15,13 +15,16 @@ class Submissions {
  public:
   explicit Submissions(NodeContext& node) : node_(node) {}
 
-  /// Submits one batch of this node's proposals, and those that followers have forwarded.
+  /// Submits this node's proposals, and those that followers have forwarded.
   void propose(raft::RawNode& raft);
   /// Fails the waiting proposals. Returns whether some of them came from followers.
   bool reject_proposals(const Error& why);
   /// Keeps a follower's proposals until the leader has room. Raft would drop them instead.
   void hold_forwarded(const raft::Message& message);
   bool has_proposals() const { return !forwarded_.empty() || node_.proposals.has_queued(); }
+
+  /// Whether the last propose() has found no room.
+  bool is_blocked() const { return blocked_; }
 
   void read(raft::RawNode& raft);
   /// Asks again for the reads whose messages may have been lost.
@@ -38,11 +41,15 @@ class Submissions {
     std::uint64_t asked_at = 0;  ///< a tick
   };
 
-  void propose_forwarded(raft::RawNode& raft);
+  // These methods return false if raft has no room for their next batch.
+  bool propose_own(raft::RawNode& raft);
+  bool propose_forwarded(raft::RawNode& raft);
 
   NodeContext& node_;
   std::deque<std::vector<SharedBytes>> forwarded_;
   std::uint64_t forwarded_bytes_ = 0;
+  bool own_turn_ = false;
+  bool blocked_ = false;
   std::map<std::string, ReadBatch, std::less<>> reads_;  ///< by context
   std::uint64_t read_batches_ = 0;
 };

@@ -32,7 +32,7 @@ class EndpointOwner {
 
   virtual bool is_removed(raft::NodeId id) const = 0;
   /// Returns the response to NodeQueries::describe().
-  virtual std::string describe() const = 0;
+  virtual std::string describe(ByteView request) = 0;
 
   // The transport's file executor calls these methods, which may block.
 
@@ -55,7 +55,8 @@ class NodeQueries {
                                                    Logger& logger,
                                                    const std::optional<net::TlsOptions>& tls);
   /// Calls `done` once within `timeout`, on any thread. Errors: as for cluster::PeerQueries.
-  void describe(const std::string& url, Duration timeout, Queries::Callback<std::string> done);
+  void describe(const std::string& url, std::string request, Duration timeout,
+                Queries::Callback<std::string> done);
 
  private:
   std::unique_ptr<net::IoThread> thread_;

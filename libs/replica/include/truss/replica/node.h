@@ -76,7 +76,8 @@ inline bool is_outcome_unknown(const Error& error) {
 /// Every call works on any node, and has exactly one result within its timeout. A call waits for a
 /// leader if none is known, and fails as soon as the leader that has received it is lost.
 /// Errors, for all calls: kDeadlineExceeded and kAborted if the outcome is unknown; kUnavailable if
-/// the call had no effect; kResourceExhausted if too many calls wait or the disk is nearly full.
+/// the call had no effect; kResourceExhausted if too many calls wait or the disk is nearly full;
+/// kCanceled if the node has stopped, so that a retry is useless.
 ///
 /// Thread: any. Callbacks run on the node's threads, or inside the call if the node is overloaded
 /// or being destroyed. They must not block, throw or destroy the node. In a callback or in the
@@ -104,7 +105,8 @@ class Node {
   /// in use; kCorruption if the log or the state has lost data; those of `state`; I/O.
   [[nodiscard]] static Result<std::unique_ptr<Node>> open(NodeOptions options, StateMachine& state);
 
-  /// Hands the leadership over, fails the waiting calls, and waits for the state machine.
+  /// Hands the leadership over, fails the waiting calls, and waits for the state machine. A
+  /// callback that keeps retrying meanwhile is dropped after 64 calls.
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
@@ -117,7 +119,7 @@ class Node {
   /// A linearizable read. On success, `done` runs on the apply thread between two batches, and may
   /// read the state. After an error, it must not.
   void read(Done<> done, Duration timeout = kDefaultTimeout);
-  /// Runs `query` where `done` would run, and returns its value.
+  /// Runs `query` where `done` would run, and returns its value or passes on its exception.
   template <std::invocable Query>
   [[nodiscard]] auto read(Query query, Duration timeout = kDefaultTimeout);
 
