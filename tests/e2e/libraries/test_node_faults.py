@@ -90,7 +90,7 @@ class Campaign:
         others = [node for node in cluster.nodes if node is not victim]
         if fault in ("kill", "close", "lag"):
             victim.close() if fault == "close" else victim.kill()
-            others[0].write(2500 if fault == "lag" else 10)
+            others[0].write(6000 if fault == "lag" else 10)
             victim.start()
             if dice.random() < 0.5:  # The node is killed again while it catches up.
                 time.sleep(dice.uniform(0, 0.3))

@@ -1,4 +1,5 @@
 """The files of truss::replica::Node: corruption, full and slow disks, large states, and walctl."""
+import contextlib
 import os
 import threading
 import time
@@ -60,10 +61,12 @@ def test_a_leader_replaces_its_corrupt_snapshot_instead_of_sending_it(lab):
     leader.insist("add-learner", first.id, first.url)
     first.get("started")
     first.kill()
-    leader.write(1000)
+    leader.write(8000)  # That is more than the leader keeps for a follower.
     for path in leader.dir.glob("*.snap.db"):
-        flip_bit(path, 5)
+        with contextlib.suppress(FileNotFoundError):  # The leader may still be purging.
+            flip_bit(path, 5)
     assert first.start().insist("get", "count") == leader.insist("get", "count")
+    assert '"restored snapshot"' in first.process.log and "failed to receive" not in first.process.log
 
 
 @pytest.mark.isolated
