@@ -43,7 +43,7 @@ struct Commands::Impl {
         "snapctl works on snapshots of Truss and of etcd 3.4 to 3.8, on copies of a database file, "
         "on members' data directories, and on continuous backups. It never modifies its input. If "
         "another process is writing to a file, snapctl rejects the file and names the process; "
-        "only verify and cut --in-use read the database of a running member.");
+        "only verify, get and cut --in-use read the database of a running member.");
     root.describe(
         "A stopped member's data directory means its database plus the WAL entries that cut "
         "applies; if the WAL cannot be applied, the command fails. A database file, such as "

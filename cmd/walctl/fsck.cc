@@ -209,8 +209,8 @@ void add_fsck(tool::Command& root, Session& session) {
           "stopped member, the command also prints what Truss would do at startup with default "
           "flags. It reports a volume that is too full for etcd, which does not change the "
           "verdict. If DIR is only a WAL directory, the command checks only the WAL, and reports "
-          "UNKNOWN for damage that is not at its end. The directory of a truss::replica::Replica "
-          "is checked as Replica::open() would check it.")
+          "UNKNOWN for damage that is not at its end. The directory of a truss::replica::Node "
+          "or Replica is checked as its open() would check it.")
       .exit_code(0, "CLEAN: none of the checked files is corrupt or missing")
       .exit_code(10,
                  "SAFE-TRIM: a file is corrupt or the member cannot start, but no entry known to "

@@ -47,9 +47,9 @@ class Explanation {
 
   void explain_replica() {
     say(std::string("this is ") + kReplicaDirectory);
-    say(!out_.refusal.empty() ? "Replica::open() fails: " + out_.refusal
-        : e_.faults.empty()   ? "Replica::open() accepts these files"
-                              : "Replica::open() accepts these files, and discards any torn write");
+    say(!out_.refusal.empty() ? "its open() fails: " + out_.refusal
+        : e_.faults.empty()   ? "its open() accepts these files"
+                              : "its open() accepts these files, and discards any torn write");
     if (!e_.packed_segment.empty()) say(e_.packed_segment);
     for (const std::string& line : e_.replica->corrupt_snaps) say(line);
     explain_entries();

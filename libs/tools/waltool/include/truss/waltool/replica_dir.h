@@ -10,7 +10,8 @@
 /// database. These functions take no lock and write nothing. Thread: one that may block.
 namespace truss::waltool {
 
-inline constexpr const char* kReplicaDirectory = "the directory of a truss::replica::Replica";
+inline constexpr const char* kReplicaDirectory =
+    "the directory of a truss::replica::Node or Replica";
 inline constexpr const char* kReplicaRemedy =
     "put the files back, or replace this node with one that has a new ID";
 
