@@ -170,6 +170,18 @@ def test_a_majority_that_was_created_again_does_not_change_the_survivor(lab, fir
     assert survivor.start().get("a") == "real" and survivor.get("k0") == ""
 
 
+def test_no_command_is_accepted_before_a_quorum_has_recorded_its_directories(lab):
+    cluster = Cluster(lab, size=2, relayed=True, start=False)
+    cluster.delay = 0.03
+    for node in cluster.nodes:
+        assert not cluster.create(node)
+        node.start()
+    calls = [node.send("put", "a", 1) for node in cluster.nodes]
+    # The log begins with a snapshot and an empty entry, and each record takes two entries.
+    assert all(int(call.text.split()[0]) > 6 for call in calls if call.ok)
+    cluster.nodes[0].insist("put", "a", 2)
+
+
 def test_a_large_forwarded_command_gets_its_turn_on_a_busy_leader(lab):
     cluster = Cluster(lab, relayed=True, election_ms=1000)
     cluster.delay = 0.01
@@ -182,12 +194,15 @@ def test_a_large_forwarded_command_gets_its_turn_on_a_busy_leader(lab):
 
 
 def test_a_learner_is_promoted_although_every_batch_outlasts_the_election_timeout(lab):
-    cluster = Cluster(lab, size=1, election_ms=100)
+    cluster = Cluster(lab, size=1, election_ms=200, log_bytes=64 << 20)
     [leader] = cluster.nodes
     added = cluster.join(leader)
-    for node in leader, added:
-        node.call("slow", 400)
-    leader.send("load", "k", 10**9, 10, 10, 4)
+    leader.insist("add-learner", added.id, added.url)
+    added.get("started")
+    leader.call("slow", 5)
+    added.call("slow", 600)
+    leader.send("load", "k", 10**9, 10, 10, 1)
+    leader.write(3)
     leader.insist("add", added.id, added.url)
     assert leader.members == ["1", "2"]
 

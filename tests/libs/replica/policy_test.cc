@@ -79,6 +79,33 @@ TEST_CASE("a reset is refused while a quorum runs or a peer has a newer log") {
   CHECK(check_reset(at(1, 10), {stranger}));
 }
 
+TEST_CASE("a node stops only on the word of a credible peer") {
+  const Description good{node_id(1), planned_cluster(), {}, 11};
+  const Description peer{node_id(2), planned_cluster(), {}, 12};
+  const auto removes_good = [](Description one) {
+    one.membership.remove(node_id(1));
+    return one;
+  };
+  const auto after_reset = [](Description one) {
+    one.membership = plan_reset(one.membership, {one.id, "b", false, false, one.incarnation}, 9);
+    return one;
+  };
+  CHECK(check_standing(good, peer));
+  CHECK(check_standing(good, removes_good(peer)).error().code == Code::kNotFound);
+  CHECK(check_standing(good, after_reset(peer)).error().code == Code::kNotFound);
+  CHECK(check_standing(after_reset(good), removes_good(peer)));
+
+  Description recreated{node_id(2), planned_cluster(), {}, 99};
+  for (MemberRecord& member : recreated.membership.members) member.incarnation = 0;
+  CHECK(check_standing(recreated, good).error().code == Code::kCorruption);
+  CHECK(!check_reset(recreated, {good}));
+  CHECK(check_standing(good, removes_good(recreated)));
+  CHECK(check_standing(good, after_reset(recreated)));
+  recreated.membership.members[0].incarnation = 98;  // The whole cluster was created again.
+  CHECK(check_standing(good, recreated));
+  CHECK(check_standing(recreated, good));
+}
+
 TEST_CASE("an acknowledgement is repeated unless it only responds to a new commit index") {
   RepeatedAcks acks;
   raft::Message ack;

@@ -86,19 +86,17 @@ void ChangeRequests::request_own_change() {
   if (own == nullptr || (own->incarnation != 0 && !own->joining)) return;
   if (node_.ticks < next_own_change_ || changing_itself_.exchange(true)) return;
   next_own_change_ = node_.ticks + 1;
-  const Duration timeout = 2 * node_.options.election_timeout;
-  const auto request = [this, timeout](ChangeRequest::Kind kind) {
+  const auto request = [this](ChangeRequest::Kind kind) {
     node_.request_change(
         {kind, {.id = node_.self.id, .incarnation = node_.self.incarnation}},
-        [this](const auto&) { changing_itself_ = false; }, kCatchUpTimeout);
+        [this](const auto&) { changing_itself_ = false; }, 2 * node_.options.election_timeout);
   };
   if (own->incarnation == 0) return request(ChangeRequest::Kind::kStart);
-  node_.read(
-      [this, request](const Result<std::string>& caught_up) {
-        if (caught_up) return request(ChangeRequest::Kind::kPromote);
-        changing_itself_ = false;
-      },
-      timeout);
+  const auto promote = [this, request](const Result<std::string>& caught_up) {
+    if (caught_up) return request(ChangeRequest::Kind::kPromote);
+    changing_itself_ = false;
+  };
+  node_.read(promote, kCatchUpTimeout);
 }
 
 void ChangeRequests::on_decision(const Decision& decision) {

@@ -145,7 +145,7 @@ void NodeLoop::iterate() {
     again = new_leader || decisions_.decide(raft());
   }
   // Raft has room again when it has handed entries over.
-  if (queued_ != queued_before && (submissions_.is_blocked() || node_.changes.has_queued()))
+  if (queued_ != queued_before && (submissions_.has_proposals() || node_.changes.has_queued()))
     node_.wake();
   publish();
   requests_.finish_reached(leader_);
@@ -382,7 +382,8 @@ void NodeLoop::on_snapshot_sent(raft::NodeId to, bool delivered) {
   snapshots_.on_sent(to, delivered);
 }
 
-void NodeLoop::on_removed() { node_.stop(removal_of(node_.self.id)); }
+/// The transport does not know whether the peer is credible.
+void NodeLoop::on_removed() { peer_checks_->ask_soon(); }
 
 bool NodeLoop::is_removed(raft::NodeId id) const {
   const std::lock_guard lock(mutex_);

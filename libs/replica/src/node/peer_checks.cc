@@ -15,10 +15,10 @@ void PeerChecks::tick() {
   const Membership& members = node_.membership;
   std::erase_if(next_query_, [&](const auto& peer) { return !members.find(peer.first); });
   if (trusted_.size() > 2 * kMaxMembers)
-    std::erase_if(trusted_, [&](raft::NodeId id) { return !members.find(id); });
+    std::erase_if(trusted_, [&](const auto& peer) { return !members.find(peer.first); });
   for (const MemberRecord& member : members.members) {
     if (member.id == node_.self.id || node_.ticks < next_query_[member.id]) continue;
-    next_query_[member.id] = UINT64_MAX;
+    next_query_[member.id] = kAsking;
     queries_->describe(
         member.url, encode_description(describe_self()), kQueryTimeout,
         [this, id = member.id](auto response) {
@@ -27,9 +27,15 @@ void PeerChecks::tick() {
   }
 }
 
+void PeerChecks::ask_soon() {
+  for (auto& [id, tick] : next_query_) {
+    if (tick != kAsking) tick = 0;
+  }
+}
+
 void PeerChecks::on_response(raft::NodeId id, const Result<std::string>& response) {
   const auto description = response ? decode_description(*response) : std::nullopt;
-  next_query_[id] = node_.ticks + (description ? 4 * kElectionTicks : kElectionTicks / 2);
+  next_query_[id] = node_.ticks + (description ? kElectionTicks : kElectionTicks / 2);
   if (!description) return;
   meet(*description);
   if (description->id != id && is_logged(++strangers_)) {
@@ -39,16 +45,15 @@ void PeerChecks::on_response(raft::NodeId id, const Result<std::string>& respons
 }
 
 void PeerChecks::meet(const Description& peer) {
-  if (peer.membership.origin_id == node_.membership.origin_id) {
-    Result<> valid = check_own_record(peer.membership, node_.self.id, node_.self.incarnation);
-    if (!valid) return node_.stop(std::move(valid).error());
-  }
-  if (share_history(describe_self(), peer)) {
-    trusted_.insert(peer.id);
+  const Description self = describe_self();
+  if (Result<> standing = check_standing(self, peer); !standing)
+    return node_.stop(std::move(standing).error());
+  if (share_history(self, peer)) {
+    trusted_[peer.id] = peer.incarnation;
     return;
   }
-  // A node of an unrelated cluster says nothing about the member with the same ID.
-  if (peer.membership.cluster_id == node_.membership.cluster_id) trusted_.erase(peer.id);
+  // Another directory with the same ID says nothing about the trusted one.
+  if (trusts(peer.id) && trusted_[peer.id] == peer.incarnation) trusted_.erase(peer.id);
   if (!is_logged(++strangers_)) return;
   node_.logger.warn(
       "ignoring a node of another cluster; it was created with another list of members, was "

@@ -2,7 +2,6 @@
 
 #include <map>
 #include <memory>
-#include <set>
 
 #include "node/context.h"
 #include "truss/peer/endpoint_owner.h"
@@ -21,19 +20,24 @@ class PeerChecks {
 
   /// Sends the queries that are due.
   void tick();
+  /// Makes all queries due.
+  void ask_soon();
   /// Takes the description of a node that has asked or responded.
   void meet(const Description& peer);
   bool trusts(raft::NodeId id) const { return trusted_.contains(id); }
   void close() { queries_.reset(); }
 
  private:
+  static constexpr std::uint64_t kAsking = UINT64_MAX;
+
   Description describe_self() const;
   void on_response(raft::NodeId id, const Result<std::string>& response);
 
   NodeContext& node_;
   std::unique_ptr<peer::NodeQueries> queries_;
   std::map<raft::NodeId, std::uint64_t> next_query_;  ///< a tick for each member
-  std::set<raft::NodeId> trusted_;  ///< A node that lags may not know all of them as members.
+  /// The incarnation of each trusted node. A node that lags may not know all of them as members.
+  std::map<raft::NodeId, std::uint64_t> trusted_;
   std::uint64_t strangers_ = 0;
 };
 

@@ -64,6 +64,20 @@ Result<> plan_own_change(Membership& next, const ChangeRequest& request) {
   return {};
 }
 
+/// Whether `membership` knows no other directory for the node.
+bool allows(const Membership& membership, raft::NodeId id, std::uint64_t incarnation) {
+  const MemberRecord* known = membership.find(id);
+  return known == nullptr || known->incarnation == 0 || incarnation == 0 ||
+         known->incarnation == incarnation;
+}
+
+bool agree_on_incarnations(const Description& a, const Description& b) {
+  return allows(a.membership, b.id, b.incarnation) && allows(b.membership, a.id, a.incarnation) &&
+         std::ranges::all_of(a.membership.members, [&](const MemberRecord& member) {
+           return allows(b.membership, member.id, member.incarnation);
+         });
+}
+
 }  // namespace
 
 std::string node_name(raft::NodeId id) { return "node " + std::to_string(id.value()); }
@@ -105,18 +119,15 @@ Result<> check_quorum_after(const Membership& planned, const ChangeRequest& requ
                   missing);
 }
 
-Error removal_of(raft::NodeId id) {
-  return {Code::kNotFound, node_name(id) +
-                               " was removed from its cluster; to use the machine again, join with "
-                               "a new ID and an empty directory"};
-}
-
 Result<> check_own_record(const Membership& membership, raft::NodeId id,
                           std::uint64_t incarnation) {
-  if (membership.was_removed(id)) return Unexpected(removal_of(id));
-  const MemberRecord* member = membership.find(id);
-  if (member == nullptr || member->incarnation == 0 || member->incarnation == incarnation)
-    return {};
+  if (membership.was_removed(id)) {
+    return fail(Code::kNotFound,
+                node_name(id) +
+                    " was removed from its cluster; to use the machine again, join with "
+                    "a new ID and an empty directory");
+  }
+  if (allows(membership, id, incarnation)) return {};
   return fail(
       Code::kCorruption,
       node_name(id) +
@@ -125,16 +136,17 @@ Result<> check_own_record(const Membership& membership, raft::NodeId id,
 }
 
 bool share_history(const Description& a, const Description& b) {
-  const auto agrees = [](const Description& one, raft::NodeId id, std::uint64_t incarnation) {
-    const MemberRecord* known = one.membership.find(id);
-    return known == nullptr || known->incarnation == 0 || incarnation == 0 ||
-           known->incarnation == incarnation;
-  };
-  return a.membership.cluster_id == b.membership.cluster_id && agrees(a, b.id, b.incarnation) &&
-         agrees(b, a.id, a.incarnation) &&
-         std::ranges::all_of(a.membership.members, [&](const MemberRecord& member) {
-           return agrees(b, member.id, member.incarnation);
-         });
+  return a.membership.cluster_id == b.membership.cluster_id && agree_on_incarnations(a, b);
+}
+
+Result<> check_standing(const Description& self, const Description& peer) {
+  const Membership& own = self.membership;
+  const Membership& theirs = peer.membership;
+  const bool related = theirs.cluster_id == own.cluster_id ||
+                       (theirs.origin_id == own.origin_id && theirs.resets > own.resets);
+  const bool credible = theirs.was_removed(self.id) ? agree_on_incarnations(self, peer)
+                                                    : allows(own, peer.id, peer.incarnation);
+  return related && credible ? check_own_record(theirs, self.id, self.incarnation) : Result<>();
 }
 
 Result<> check_reset(const Description& self, const std::vector<Description>& peers) {
@@ -144,13 +156,12 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
   };
   std::vector<raft::NodeId> running;
   for (const Description& peer : peers) {
-    if (share_history(self, peer)) {
-      running.push_back(peer.id);
-    } else if (peer.membership.cluster_id != self.membership.cluster_id &&
-               peer.membership.origin_id == self.membership.origin_id &&
-               peer.membership.was_removed(self.id)) {
+    const Result<> standing = check_standing(self, peer);
+    if (!standing && standing.error().code == Code::kCorruption)
+      return refuse(standing.error().message);
+    if (!standing && peer.membership.resets > self.membership.resets)
       return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
-    }
+    if (share_history(self, peer)) running.push_back(peer.id);
   }
   if (running.empty()) return {};
   running.push_back(self.id);
@@ -170,6 +181,7 @@ Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_
   while (!current.members.empty()) current.remove(current.members.front().id);
   current.members = {self};
   current.cluster_id = cluster_id;
+  ++current.resets;
   return current;
 }
 

@@ -26,8 +26,10 @@ Result<> check_own_record(const Membership& membership, raft::NodeId id, std::ui
 /// that were wiped and created again have the old cluster ID, but a history of their own.
 bool share_history(const Description& a, const Description& b);
 
-/// Returns the error with which a removed node stops.
-Error removal_of(raft::NodeId id);
+/// Checks whether `self` must stop because of what a peer says. A node does not believe a peer from
+/// before a reset, or one that it knows to have been created again. Errors: as for
+/// check_own_record().
+Result<> check_standing(const Description& self, const Description& peer);
 
 /// Checks whether `self` may reset the members, given the descriptions of the peers that respond.
 /// Errors: kFailedPrecondition.

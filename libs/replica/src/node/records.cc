@@ -27,6 +27,7 @@ constexpr auto kMembershipLayout = [](auto& membership, auto& field) {
   field(2, membership.members, kMemberLayout, kMaxMembers);
   field(3, membership.removed, Scalar(), kMaxRemovedIds);
   field(4, membership.origin_id);
+  field(5, membership.resets);
 };
 
 /// The first two fields are those of wal::Identity.
@@ -86,6 +87,13 @@ bool Membership::was_removed(raft::NodeId id) const { return std::ranges::contai
 bool Membership::is_quorum(const std::vector<raft::NodeId>& ids) const {
   const auto present = std::ranges::count_if(ids, [this](raft::NodeId id) { return is_voter(id); });
   return 2 * present > std::ranges::count(members, false, &MemberRecord::learner);
+}
+
+bool Membership::is_established() const {
+  std::ptrdiff_t lead = 0;
+  for (const MemberRecord& member : members)
+    lead += member.learner ? 0 : member.incarnation != 0 ? 1 : -1;
+  return lead > 0;
 }
 
 raft::ConfState Membership::conf_state() const {

@@ -36,6 +36,8 @@ struct Membership {
   bool was_removed(raft::NodeId id) const;
   /// Whether the voters among `ids` are a majority of all voters.
   bool is_quorum(const std::vector<raft::NodeId>& ids) const;
+  /// Whether the incarnations of a quorum are known.
+  bool is_established() const;
   raft::ConfState conf_state() const;
   /// Moves a member to `removed`.
   void remove(raft::NodeId id);
@@ -44,6 +46,7 @@ struct Membership {
 
   std::uint64_t cluster_id = 0;  ///< changes with each reset, which shuts the former members out
   std::uint64_t origin_id = 0;   ///< the first cluster ID
+  std::uint64_t resets = 0;
   std::vector<MemberRecord> members{};  ///< ascending by ID
   std::vector<raft::NodeId> removed{};  ///< oldest first
 };

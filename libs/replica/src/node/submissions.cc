@@ -21,11 +21,12 @@ std::uint64_t weight_of_batch(const std::vector<SharedBytes>& batch) {
 /// otherwise use up the room that it waits for.
 void Submissions::propose(raft::RawNode& raft) {
   for (bool own_done = false; !own_done || !forwarded_.empty(); own_turn_ = !own_turn_) {
-    blocked_ = own_turn_ ? !propose_own(raft) : !forwarded_.empty() && !propose_forwarded(raft);
-    if (blocked_) return;
+    if (own_turn_ ? has_own() && !propose_own(raft)
+                  : !forwarded_.empty() && !propose_forwarded(raft))
+      return;
     own_done |= own_turn_;
   }
-  if (node_.proposals.has_queued()) node_.wake();
+  if (has_own()) node_.wake();
 }
 
 bool Submissions::propose_own(raft::RawNode& raft) {

@@ -21,10 +21,7 @@ class Submissions {
   bool reject_proposals(const Error& why);
   /// Keeps a follower's proposals until the leader has room. Raft would drop them instead.
   void hold_forwarded(const raft::Message& message);
-  bool has_proposals() const { return !forwarded_.empty() || node_.proposals.has_queued(); }
-
-  /// Whether the last propose() has found no room.
-  bool is_blocked() const { return blocked_; }
+  bool has_proposals() const { return !forwarded_.empty() || has_own(); }
 
   void read(raft::RawNode& raft);
   /// Asks again for the reads whose messages may have been lost.
@@ -41,6 +38,8 @@ class Submissions {
     std::uint64_t asked_at = 0;  ///< a tick
   };
 
+  /// Commands wait until the log can tell a quorum from nodes that are created again.
+  bool has_own() const { return node_.proposals.has_queued() && node_.membership.is_established(); }
   // These methods return false if raft has no room for their next batch.
   bool propose_own(raft::RawNode& raft);
   bool propose_forwarded(raft::RawNode& raft);
@@ -49,7 +48,7 @@ class Submissions {
   std::deque<std::vector<SharedBytes>> forwarded_;
   std::uint64_t forwarded_bytes_ = 0;
   bool own_turn_ = false;
-  bool blocked_ = false;
+
   std::map<std::string, ReadBatch, std::less<>> reads_;  ///< by context
   std::uint64_t read_batches_ = 0;
 };
