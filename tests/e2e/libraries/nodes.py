@@ -63,8 +63,11 @@ class Relay:
             end.close()
 
     @staticmethod
-    def _sender(request):
+    def _sender(near):
         """A raft request names its sender in a header, and a query in the first field of its body."""
+        while (request := near.recv(4096, socket.MSG_PEEK)).startswith(b"POST /members") and request.endswith(b"\r\n\r\n") \
+                and b"length: 0" not in request.lower():
+            time.sleep(0.001)
         header, field = re.search(rb"(?i)x-server-from: (\w+)", request), re.search(rb"(?s)\r\n\r\n\x08(.)", request)
         return int(header[1], 16) if header else field[1][0] if field else 0
 
@@ -77,7 +80,7 @@ class Relay:
         far = socket.socket()
         with contextlib.suppress(OSError):
             far.connect(("127.0.0.1", self.node.port))
-            pair = {self.node.id, self._sender(near.recv(4096, socket.MSG_PEEK))}
+            pair = {self.node.id, self._sender(near)}
             for end in near, far:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             background(self._copy, far, near, pair)
@@ -117,7 +120,7 @@ class Node:
         if cluster.relayed:
             Relay(cluster, self, port)
         self.process, self.events, self.errors, self._calls, self._reader = None, [], [], {}, None
-        self._lock, self._tags = threading.Lock(), itertools.count()
+        self._lock, self._input, self._tags = threading.Lock(), threading.Lock(), itertools.count()
 
     def prepare(self, verb, *arguments):
         """Runs create, join or reset, and returns the error or an empty string."""
@@ -126,14 +129,15 @@ class Node:
     def launch(self):
         """Returns the error of Node::open(), or an empty string."""
         cluster, pipes = self.cluster, {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
-        if self.process:
-            self._reader.join()
-            self.process.child.stdin.close()
-            self.process.launch(**pipes)
-        else:
-            self.process = cluster.lab.spawn(PROGRAM, cluster.state, self.dir, f"127.0.0.1:{self.port}", cluster.election_ms,
-                                             cluster.log_bytes, env=cluster.env, **pipes)
-        self.events, self._calls = [], {}
+        with self._input:
+            if self.process:
+                self._reader.join()
+                self.process.child.stdin.close()
+                self.process.launch(**pipes)
+            else:
+                self.process = cluster.lab.spawn(PROGRAM, cluster.state, self.dir, f"127.0.0.1:{self.port}", cluster.election_ms,
+                                                 cluster.log_bytes, env=cluster.env, **pipes)
+            self.events, self._calls = [], {}
         self._reader = background(self._read, self.process.child.stdout)
         return self.wait_for_event("open").removeprefix("ok").strip()
 
@@ -148,8 +152,9 @@ class Node:
 
     def close(self):
         """Destroys the Node, which must answer every call."""
-        calls = list(self._calls.values())
-        self.process.child.stdin.close()
+        with self._input, self._lock:
+            calls = list(self._calls.values())
+            self.process.child.stdin.close()
         assert self.process.wait() == 0, self.process.last_line
         self._reader.join()
         assert all(call.code != "killed" for call in calls)
@@ -175,13 +180,14 @@ class Node:
 
     def send(self, *words, timeout=TIMEOUT / 2):
         call, tag = Call(list(words)), next(self._tags)
-        with self._lock:
-            if self._calls is None:
-                call.finish("killed")
-                return call
-            self._calls[tag] = call
-        with contextlib.suppress(OSError, ValueError):
-            self.process.child.stdin.write(f"{tag} {int(timeout * 1000)} {' '.join(map(str, words))}\n".encode())
+        with self._input:
+            with self._lock:
+                if self._calls is None:
+                    call.finish("killed")
+                    return call
+                self._calls[tag] = call
+            with contextlib.suppress(OSError, ValueError):
+                self.process.child.stdin.write(f"{tag} {int(timeout * 1000)} {' '.join(map(str, words))}\n".encode())
         return call
 
     def call(self, *words, **options):
@@ -200,8 +206,15 @@ class Node:
 
     def write(self, count, size=100, keys=50):
         """Writes at least `count` values."""
-        while count > 0:
+        def attempt():
+            nonlocal count
             count -= int(self.call("load", "k", count, keys, size, 16).text.split()[0])
+            return count <= 0
+        wait_for(attempt, f"the writes of node {self.id}", 10 * TIMEOUT)
+
+    def write_until_purged(self):
+        """Writes until the node has two snapshots, and has removed the start of its log."""
+        wait_for(lambda: self.write(400) or not list(self.dir.glob("0000000000000000-*.wal")), "the purge of the log")
 
     @property
     def leader(self):

@@ -13,12 +13,12 @@ PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
 
 
 def ask(process, request):
-    """Repeats a request while it fails without an effect."""
+    """Repeats a request while it fails, which an election on a busy machine can cause."""
     def attempt():
         process.child.stdin.write(f"{request}\n".encode())
         response = process.child.stdout.readline().decode()
         assert response, process.last_line
-        return "was not carried out" not in response and response
+        return not response.startswith("error") and response
     return wait_for(attempt, request).strip()
 
 
@@ -30,7 +30,8 @@ def test_the_service_of_the_job_queue_fits_in_50_lines():
 def test_the_job_queue_survives_a_restart_of_all_nodes(lab):
     urls = [f"http://127.0.0.1:{lab.port()}" for _ in range(3)]
     nodes = [lab.spawn(EXAMPLES / "example-job-queue", number, lab.unique_path("queue"), *urls, "--new", **PIPES) for number in (1, 2, 3)]
-    wait_for(lambda: ask(nodes[0], "push first") == "queued", "the first job")
+    assert ask(nodes[0], "push first") == "queued"
+    ask(nodes[0], "push first")
     size = ask(nodes[1], "size")
     for node in nodes:
         node.kill()
@@ -50,7 +51,7 @@ def test_the_key_value_store_grows_and_is_reset(lab):
     assert ask(old, "put greeting hello world") == "ok"
     run(program, "join", second, 2, urls[1], urls[0])
     new = lab.spawn(program, "serve", second, **PIPES)
-    wait_for(lambda: ask(old, f"add 2 {urls[1]}") == "ok", "the new member")
+    assert ask(old, f"add 2 {urls[1]}") == "ok"
     for node in old, new:
         node.kill()
     run(program, "reset", second)

@@ -15,7 +15,7 @@ from harness.polling import wait_for
 def stopped_node(lab, state):
     """Returns a sole member with two snapshots, and its number of commands."""
     [node] = Cluster(lab, size=1, state=state).nodes
-    node.write(1500)
+    node.write_until_purged()
     count = node.insist("get", "count")
     node.close()
     return node, count

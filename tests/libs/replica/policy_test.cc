@@ -94,6 +94,10 @@ TEST_CASE("a node stops only on the word of a credible peer") {
   CHECK(check_standing(good, removes_good(peer)).error().code == Code::kNotFound);
   CHECK(check_standing(good, after_reset(peer)).error().code == Code::kNotFound);
   CHECK(check_standing(after_reset(good), removes_good(peer)));
+  Description regrown = after_reset(peer);  // It has reused the ID 4, and never knew the node 6.
+  regrown.membership.members.push_back({node_id(4), "x", false, false, 77});
+  CHECK(!check_standing(good, regrown));
+  CHECK(!check_standing({node_id(6), planned_cluster(), {}, 16}, regrown));
 
   Description recreated{node_id(2), planned_cluster(), {}, 99};
   for (MemberRecord& member : recreated.membership.members) member.incarnation = 0;

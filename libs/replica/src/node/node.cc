@@ -1,5 +1,6 @@
 #include "truss/replica/node.h"
 
+#include <exception>
 #include <future>
 #include <utility>
 
@@ -137,18 +138,21 @@ void Node::read(Done<> done, Duration timeout) {
 }
 
 Result<> Node::run_query(const std::function<void()>& query, Duration timeout) {
-  std::packaged_task<void()> task(query);
-  std::future<void> thrown = task.get_future();
-  TRUSS_TRY(impl_->block<void>([&](Done<> done) {
+  std::exception_ptr thrown;
+  Result<> result = impl_->block<void>([&](Done<> done) {
     read(
-        [task = std::move(task), done = std::move(done)](Result<> confirmed) mutable {
-          if (confirmed) task();
+        [&query, &thrown, done = std::move(done)](Result<> confirmed) mutable {
+          try {
+            if (confirmed) query();
+          } catch (...) {
+            thrown = std::current_exception();
+          }
           done(std::move(confirmed));
         },
         timeout);
-  }));
-  thrown.get();
-  return {};
+  });
+  if (thrown) std::rethrow_exception(thrown);
+  return result;
 }
 
 void Node::add_member(const Member& member, Done<> done, Duration timeout) {

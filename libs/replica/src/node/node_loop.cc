@@ -123,9 +123,19 @@ void NodeLoop::tick() {
   raft().tick();
   peer_checks_->tick();
   submissions_.repeat_reads(raft());
+  yield_if_stuck();
   iterate();
   const Duration interval = node_.options.election_timeout / kElectionTicks;
   node_.raft_executor->post_at(node_.runtime.clock().now() + interval, [this] { tick(); });
+}
+
+/// A leader whose state machine hangs would block the writes of all nodes.
+void NodeLoop::yield_if_stuck() {
+  const raft::Index applied = applies_.applied();
+  const bool progressed = std::exchange(applied_at_tick_, applied) != applied;
+  stuck_ticks_ = progressed || !applies_.is_full() ? 0 : stuck_ticks_ + 1;
+  if (leader_ == node_.self.id && stuck_ticks_ > 10 * kElectionTicks)
+    requests_.replace_leader(raft(), leader_);
 }
 
 /// Entries that were committed before a change of leader are handed over before calls fail for it.

@@ -52,6 +52,7 @@ class NodeLoop final : ReadyLoop::Owner, peer::EndpointOwner {
   void await_state_machine();
   Result<> start();
   void tick();
+  void yield_if_stuck();
   void iterate();
   void submit();
   Result<> process();
@@ -105,6 +106,8 @@ class NodeLoop final : ReadyLoop::Owner, peer::EndpointOwner {
   std::vector<MemberRecord> peers_;  ///< those that the endpoint has
   bool members_changed_ = true;
   bool disk_full_ = false;
+  raft::Index applied_at_tick_;
+  std::uint64_t stuck_ticks_ = 0;
   std::optional<Error> unreadable_;  ///< set by an entry that this release cannot read
   // The work of the current Ready.
   std::vector<raft::Entry> commands_;

@@ -142,11 +142,16 @@ bool share_history(const Description& a, const Description& b) {
 Result<> check_standing(const Description& self, const Description& peer) {
   const Membership& own = self.membership;
   const Membership& theirs = peer.membership;
-  const bool related = theirs.cluster_id == own.cluster_id ||
-                       (theirs.origin_id == own.origin_id && theirs.resets > own.resets);
-  const bool credible = theirs.was_removed(self.id) ? agree_on_incarnations(self, peer)
-                                                    : allows(own, peer.id, peer.incarnation);
-  return related && credible ? check_own_record(theirs, self.id, self.incarnation) : Result<>();
+  if (theirs.origin_id != own.origin_id || !allows(own, peer.id, peer.incarnation)) return {};
+  // The two sides of a reset may have given one ID to different nodes, so other records may differ.
+  if (theirs.resets > own.resets) {
+    return fail(Code::kNotFound,
+                node_name(self.id) + " was removed by the reset of its cluster, as " +
+                    node_name(peer.id) + " reports; join with a new ID and an empty directory");
+  }
+  if (theirs.cluster_id != own.cluster_id) return {};
+  if (theirs.was_removed(self.id) && !agree_on_incarnations(self, peer)) return {};
+  return check_own_record(theirs, self.id, self.incarnation);
 }
 
 Result<> check_reset(const Description& self, const std::vector<Description>& peers) {

@@ -143,7 +143,7 @@ class Node {
  private:
   struct Impl;
   explicit Node(std::unique_ptr<Impl> impl);
-  Result<> run_query(const std::function<void()>& query, Duration timeout);
+  [[nodiscard]] Result<> run_query(const std::function<void()>& query, Duration timeout);
 
   std::unique_ptr<Impl> impl_;
 };
