@@ -104,6 +104,7 @@ TEST_CASE("a node loses no acknowledged command in a power failure") {
   created = true;
   while (exists(disk, join_path(test.options.dir, wal::SegmentName().file_name()))) {
     REQUIRE(test.acknowledged < 500);
+    state.now = state.flushed;
     REQUIRE(test.run(disk, state, 10));
   }
   REQUIRE(reset_directory(test.on(disk), test.options, {}));
