@@ -62,6 +62,16 @@ def test_entries_that_were_handed_over_but_not_applied_survive_a_kill(lab, state
     assert slow.start().insist("get", "count") == leader.insist("get", "count")
 
 
+def test_a_node_without_calls_applies_the_commands_too(lab):
+    cluster = Cluster(lab)
+    busy, idle, _ = cluster.nodes
+    idle.kill()
+    idle.start()
+    for _ in range(3):
+        index = int(busy.insist("put", "a", 1).split()[0])
+        wait_for(lambda: int(idle.call("status").text.split()[2]) >= index, "the delayed batch")  # noqa: B023
+
+
 def test_a_failed_apply_stops_the_node_and_loses_nothing(lab):
     cluster = Cluster(lab, size=1)
     [node] = cluster.nodes

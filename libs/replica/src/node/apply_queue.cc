@@ -9,11 +9,12 @@ namespace truss::replica {
 namespace {
 
 constexpr std::uint64_t kMaxBatchBytes = 2 << 20;
+constexpr Duration kLongestDelay = std::chrono::milliseconds(10);
 
 }  // namespace
 
 void ApplyQueue::add(std::vector<raft::Entry> commands, std::vector<Calls::Number> reads,
-                     raft::Index through) {
+                     raft::Index through, Urgency urgency) {
   const std::lock_guard lock(mutex_);
   if (closed_) return;
   const auto charge = [this](Batch& batch, std::uint64_t bytes) {
@@ -30,7 +31,8 @@ void ApplyQueue::add(std::vector<raft::Entry> commands, std::vector<Calls::Numbe
   charge(last, reads.size() * sizeof(Calls::Number));
   last.reads.append_range(reads);
   last.through = through;
-  schedule();
+  const bool is_large = bytes_ >= std::min(kMaxBatchBytes, with_.max_bytes) / 4;
+  urgency == Urgency::kNow || is_large ? schedule() : schedule_later();
 }
 
 void ApplyQueue::add_task(StateTask task, raft::Index through) {
@@ -55,12 +57,23 @@ ApplyQueue::Batch& ApplyQueue::open_batch() {
 }
 
 void ApplyQueue::schedule() {
+  due_ = true;
   if (!std::exchange(scheduled_, true)) with_.executor.post([this] { drain(); });
+}
+
+void ApplyQueue::schedule_later() {
+  if (std::exchange(timer_set_, true)) return;
+  with_.executor.post_at(with_.clock.now() + kLongestDelay, [this] {
+    const std::lock_guard lock(mutex_);
+    timer_set_ = false;
+    schedule();
+  });
 }
 
 std::optional<ApplyQueue::Batch> ApplyQueue::take() {
   const std::lock_guard lock(mutex_);
-  scheduled_ = !batches_.empty();
+  scheduled_ = due_ && !batches_.empty();
+  due_ = scheduled_ && batches_.size() > 1;
   if (!scheduled_) return std::nullopt;
   Batch batch = std::move(batches_.front());
   batches_.pop_front();

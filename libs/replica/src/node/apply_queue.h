@@ -21,6 +21,7 @@ class ApplyQueue {
  public:
   struct Dependencies {
     Executor& executor;
+    Clock& clock;
     StateMachine& state;
     Calls& proposals;
     Calls& reads;
@@ -29,13 +30,15 @@ class ApplyQueue {
     std::function<void()> on_space;
     std::function<void(Error)> on_failure;
   };
+  /// Work that no caller waits for may be delayed briefly, so that it shares a batch.
+  enum class Urgency : bool { kMayWait, kNow };
   using StateTask = std::move_only_function<Result<>(StateMachine&)>;
 
   explicit ApplyQueue(Dependencies dependencies) : with_(std::move(dependencies)) {}
 
   /// `commands` and the entries without a command complete the log up to `through`.
-  void add(std::vector<raft::Entry> commands, std::vector<Calls::Number> reads,
-           raft::Index through);
+  void add(std::vector<raft::Entry> commands, std::vector<Calls::Number> reads, raft::Index through,
+           Urgency urgency = Urgency::kNow);
   /// Runs `task` after the work before it. An error is reported like one of apply().
   void add_task(StateTask task, raft::Index through = {});
   /// Discards the waiting work, and accepts no more.
@@ -58,6 +61,7 @@ class ApplyQueue {
   // These methods require `mutex_`.
   Batch& open_batch();
   void schedule();
+  void schedule_later();
 
   std::optional<Batch> take();
   void drain();
@@ -68,7 +72,9 @@ class ApplyQueue {
   std::atomic<std::uint64_t> applied_{0};
   std::mutex mutex_;  ///< guards the members below
   std::deque<Batch> batches_;
+  bool due_ = false;  ///< the waiting work must not be delayed
   bool scheduled_ = false;
+  bool timer_set_ = false;
   bool closed_ = false;
 };
 

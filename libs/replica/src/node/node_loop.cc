@@ -39,6 +39,7 @@ NodeLoop::NodeLoop(NodeContext& node, StateMachine& state, raft::Index durable_i
       log_(node.files, node.process, node.logger, node.options.dir, &snapshot_files_),
       loop_(log_, node.logger, *this),
       applies_({.executor = *node.apply_executor,
+                .clock = node.runtime.clock(),
                 .state = state,
                 .proposals = node.proposals,
                 .reads = node.reads,
@@ -364,9 +365,13 @@ void NodeLoop::finish_ready() {
   const raft::Index through = loop_.handed_over().index;
   if (unreadable_ || (through == queued_ && reads_.empty())) return;
   queued_ = through;
+  if (!own_commands_.empty() || !reads_.empty()) serving_until_ = node_.ticks + kElectionTicks;
+  // A node that serves calls stays current, so that the next call does not wait for a backlog.
+  const auto urgency =
+      node_.ticks < serving_until_ ? ApplyQueue::Urgency::kNow : ApplyQueue::Urgency::kMayWait;
   node_.proposals.mark(own_commands_, Calls::Stage::kAccepted);
   own_commands_.clear();
-  applies_.add(std::exchange(commands_, {}), std::exchange(reads_, {}), through);
+  applies_.add(std::exchange(commands_, {}), std::exchange(reads_, {}), through, urgency);
 }
 
 // peer::EndpointOwner

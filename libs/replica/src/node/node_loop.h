@@ -106,6 +106,7 @@ class NodeLoop final : ReadyLoop::Owner, peer::EndpointOwner {
   std::vector<MemberRecord> peers_;  ///< those that the endpoint has
   bool members_changed_ = true;
   bool disk_full_ = false;
+  std::uint64_t serving_until_ = 0;  ///< a tick
   raft::Index applied_at_tick_;
   std::uint64_t stuck_ticks_ = 0;
   std::optional<Error> unreadable_;  ///< set by an entry that this release cannot read
