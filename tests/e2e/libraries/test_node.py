@@ -62,6 +62,15 @@ def test_entries_that_were_handed_over_but_not_applied_survive_a_kill(lab, state
     assert slow.start().insist("get", "count") == leader.insist("get", "count")
 
 
+def test_two_hung_state_machines_do_not_keep_the_leadership(lab):
+    cluster = Cluster(lab, size=5)
+    cluster.nodes[0].insist("transfer", 1)
+    for node in cluster.nodes[:2]:
+        node.call("block")
+    cluster.nodes[4].write(500)
+    assert cluster.nodes[3].insist("get", "count") == cluster.nodes[4].insist("get", "count")
+
+
 def test_a_node_without_calls_applies_the_commands_too(lab):
     cluster = Cluster(lab)
     busy, idle, _ = cluster.nodes

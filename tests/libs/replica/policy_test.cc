@@ -105,6 +105,7 @@ TEST_CASE("a node stops only on the word of a credible peer") {
   CHECK(!check_reset(recreated, {good}));
   CHECK(check_standing(good, removes_good(recreated)));
   CHECK(check_standing(good, after_reset(recreated)));
+  CHECK(check_standing(good, {node_id(6), after_reset(recreated).membership, {}, 16}));
   recreated.membership.members[0].incarnation = 98;  // The whole cluster was created again.
   CHECK(check_standing(good, recreated));
   CHECK(check_standing(recreated, good));

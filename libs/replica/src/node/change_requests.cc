@@ -1,5 +1,7 @@
 #include "node/change_requests.h"
 
+#include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "node/policy.h"
@@ -60,15 +62,14 @@ raft::NodeId ChangeRequests::successor(const raft::RawNode& raft, raft::NodeId l
     std::erase(voters, leader);
     return voters.empty() ? raft::kNoNode : voters[node_.random.below(voters.size())];
   }
-  const raft::Status status = raft.status();
-  const raft::Progress* best = nullptr;
-  for (const raft::PeerStatus& peer : status.peers) {
+  // Ties are broken at random, so that two nodes that cannot lead do not keep choosing each other.
+  std::tuple<raft::Index, bool, std::uint64_t, raft::NodeId> best;
+  for (const raft::PeerStatus& peer : raft.status().peers) {
     const raft::Progress& p = peer.progress;
     if (p.id == leader || p.learner || p.silent_ticks >= kElectionTicks) continue;
-    if (!best || std::pair(p.match, best->silent_ticks) > std::pair(best->match, p.silent_ticks))
-      best = &p;
+    best = std::max(best, std::tuple(p.match, p.silent_ticks <= 2, node_.random.next(), p.id));
   }
-  return best ? best->id : raft::kNoNode;
+  return std::get<raft::NodeId>(best);
 }
 
 void ChangeRequests::replace_leader(raft::RawNode& raft, raft::NodeId leader) {

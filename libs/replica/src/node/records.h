@@ -47,6 +47,7 @@ struct Membership {
   std::uint64_t cluster_id = 0;  ///< changes with each reset, which shuts the former members out
   std::uint64_t origin_id = 0;   ///< the first cluster ID
   std::uint64_t resets = 0;
+  MemberRecord survivor{};              ///< the node of the last reset
   std::vector<MemberRecord> members{};  ///< ascending by ID
   std::vector<raft::NodeId> removed{};  ///< oldest first
 };

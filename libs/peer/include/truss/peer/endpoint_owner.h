@@ -6,6 +6,7 @@
 #include <string>
 
 #include "truss/common/error.h"
+#include "truss/common/log.h"
 #include "truss/net/io_thread.h"
 #include "truss/net/tls.h"
 #include "truss/peer/queries.h"
