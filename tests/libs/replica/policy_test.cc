@@ -97,6 +97,9 @@ TEST_CASE("a node stops only on the word of a credible peer") {
   Description regrown = after_reset(peer);  // It has reused the ID 4, and never knew the node 6.
   regrown.membership.members.push_back({node_id(4), "x", false, false, 77});
   CHECK(!check_standing(good, regrown));
+  CHECK(!check_standing(
+      good,
+      {node_id(7), after_reset({node_id(4), regrown.membership, {}, 77}).membership, {}, 17}));
   CHECK(!check_standing({node_id(6), planned_cluster(), {}, 16}, regrown));
 
   Description recreated{node_id(2), planned_cluster(), {}, 99};
@@ -105,6 +108,7 @@ TEST_CASE("a node stops only on the word of a credible peer") {
   CHECK(!check_reset(recreated, {good}));
   CHECK(check_standing(good, removes_good(recreated)));
   CHECK(check_standing(good, after_reset(recreated)));
+  CHECK(check_standing(good, after_reset({node_id(6), after_reset(recreated).membership, {}, 16})));
   CHECK(check_standing(good, {node_id(6), after_reset(recreated).membership, {}, 16}));
   recreated.membership.members[0].incarnation = 98;  // The whole cluster was created again.
   CHECK(check_standing(good, recreated));

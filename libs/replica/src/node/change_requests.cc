@@ -63,11 +63,12 @@ raft::NodeId ChangeRequests::successor(const raft::RawNode& raft, raft::NodeId l
     return voters.empty() ? raft::kNoNode : voters[node_.random.below(voters.size())];
   }
   // Ties are broken at random, so that two nodes that cannot lead do not keep choosing each other.
-  std::tuple<raft::Index, bool, std::uint64_t, raft::NodeId> best;
+  std::tuple<raft::Index, std::uint64_t, std::uint64_t, raft::NodeId> best;
   for (const raft::PeerStatus& peer : raft.status().peers) {
     const raft::Progress& p = peer.progress;
     if (p.id == leader || p.learner || p.silent_ticks >= kElectionTicks) continue;
-    best = std::max(best, std::tuple(p.match, p.silent_ticks <= 2, node_.random.next(), p.id));
+    best = std::max(
+        best, std::tuple(p.match, kElectionTicks - p.silent_ticks, node_.random.next(), p.id));
   }
   return std::get<raft::NodeId>(best);
 }

@@ -145,7 +145,10 @@ Result<> check_standing(const Description& self, const Description& peer) {
   if (theirs.origin_id != own.origin_id || !allows(own, peer.id, peer.incarnation)) return {};
   // The two sides of a reset may have given one ID to different nodes, so other records may differ.
   if (theirs.resets > own.resets) {
-    if (!allows(own, theirs.survivor.id, theirs.survivor.incarnation)) return {};
+    if (own.resets < theirs.survivors.size()) {
+      const MemberRecord& first = theirs.survivors[own.resets];  // It has left this cluster.
+      if (!allows(own, first.id, first.incarnation)) return {};
+    }
     return fail(Code::kNotFound,
                 node_name(self.id) + " was removed by the reset of its cluster, as " +
                     node_name(peer.id) + " reports; join with a new ID and an empty directory");
@@ -188,7 +191,8 @@ Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_
   current.members = {self};
   current.cluster_id = cluster_id;
   ++current.resets;
-  current.survivor = self;
+  if (current.survivors.size() < kMaxSurvivors)
+    current.survivors.push_back({.id = self.id, .incarnation = self.incarnation});
   return current;
 }
 

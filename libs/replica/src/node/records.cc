@@ -28,7 +28,7 @@ constexpr auto kMembershipLayout = [](auto& membership, auto& field) {
   field(3, membership.removed, Scalar(), kMaxRemovedIds);
   field(4, membership.origin_id);
   field(5, membership.resets);
-  field(6, membership.survivor, kMemberLayout);
+  field(6, membership.survivors, kMemberLayout, kMaxSurvivors);
 };
 
 /// The first two fields are those of wal::Identity.

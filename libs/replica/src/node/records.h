@@ -16,6 +16,7 @@ namespace truss::replica {
 inline constexpr std::size_t kMaxMembers = 64;
 inline constexpr std::size_t kMaxRemovedIds =
     2048;  // A Description must fit into a request of 64 KiB.
+inline constexpr std::size_t kMaxSurvivors = 128;
 inline constexpr std::size_t kMaxUrlBytes = 512;
 
 struct MemberRecord {
@@ -47,9 +48,9 @@ struct Membership {
   std::uint64_t cluster_id = 0;  ///< changes with each reset, which shuts the former members out
   std::uint64_t origin_id = 0;   ///< the first cluster ID
   std::uint64_t resets = 0;
-  MemberRecord survivor{};              ///< the node of the last reset
-  std::vector<MemberRecord> members{};  ///< ascending by ID
-  std::vector<raft::NodeId> removed{};  ///< oldest first
+  std::vector<MemberRecord> survivors{};  ///< the node of each reset, up to kMaxSurvivors
+  std::vector<MemberRecord> members{};    ///< ascending by ID
+  std::vector<raft::NodeId> removed{};    ///< oldest first
 };
 
 std::string encode_membership(const Membership& membership);
