@@ -49,7 +49,8 @@ struct PowerCuts {
     std::unique_ptr<testing::SimFileSystem> disk;
     std::string label;
     Tally::Value state;
-    std::uint64_t acknowledged = 0;
+    std::uint64_t acknowledged = 0;  ///< before the disk was copied
+    std::uint64_t proposed = 0;      ///< after it was copied, because the node keeps running
     bool created = false;
   };
 
@@ -66,6 +67,7 @@ struct PowerCuts {
       auto result = promise.get_future();
       auto done = [promise = std::move(promise)](auto value) mutable { promise.set_value(value); };
       const Duration patience = std::chrono::minutes(2);
+      if (i > 0) ++proposed;
       i == 0 ? node.read(std::move(done), patience)
              : node.propose(std::string(12'000, 'x'), std::move(done), patience);
       TRUSS_TRY(result.get());
@@ -81,6 +83,7 @@ struct PowerCuts {
   const Member self{raft::NodeId(1), "http://127.0.0.1:" + std::to_string(tool::free_port())};
   const NodeOptions options{.dir = "/simulated-node", .log_bytes = 64 << 10};
   std::atomic<std::uint64_t> acknowledged{0};
+  std::atomic<std::uint64_t> proposed{0};
 };
 
 }  // namespace
@@ -98,7 +101,10 @@ TEST_CASE("a node loses no acknowledged command in a power failure") {
   disk.observe([&](const testing::SimOp& op) {
     const std::scoped_lock lock(mutex, state.mutex);
     const std::uint64_t acknowledged = test.acknowledged;
-    cuts.push_back({disk.crashed(dice), op.label(), state.flushed, acknowledged, created});
+    const bool was_created = created;
+    auto copy = disk.crashed(dice);
+    cuts.push_back(
+        {std::move(copy), op.label(), state.flushed, acknowledged, test.proposed, was_created});
   });
   REQUIRE(create_directory(test.on(disk), test.options, test.self.id, {test.self}));
   created = true;
@@ -119,7 +125,7 @@ TEST_CASE("a node loses no acknowledged command in a power failure") {
     const Result<> ran = test.run(*cut.disk, recovered, 1);
     if (!ran) FAIL(ran.error().message);
     REQUIRE(recovered.now.commands >= cut.acknowledged + 1);
-    REQUIRE(recovered.now.commands <= cut.acknowledged + 2);
+    REQUIRE(recovered.now.commands <= cut.proposed + 1);
   }
 }
 
