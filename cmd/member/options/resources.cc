@@ -31,6 +31,18 @@ void use_derived_limit(const ResourceSources& sources, const ResourceLimits& lim
   if (hard != 0) limit_unfinished_requests(hard / 2, options.net);
 }
 
+/// Lets the memory limit cover the socket buffers, if the cgroup's limit does.
+void count_socket_buffers(const ResourceSources& sources, std::uint64_t hard_limit,
+                          Options& options) {
+  const CgroupLimits cgroup = read_cgroup_limits(sources.read);
+  if (cgroup.socket_statistics.empty()) return;
+  options.api.socket_memory = [read = sources.read, path = cgroup.socket_statistics] {
+    return read_socket_bytes(read, path);
+  };
+  options.api.memory_beyond_limit =
+      cgroup.memory_max.value - std::min(cgroup.memory_max.value, hard_limit);
+}
+
 /// Sizes the network buffers and, under a memory limit, the raft entries that are kept in memory.
 void size_buffers(Options& options) {
   options.net.unsent_kernel_bytes = net::kMultiplexedUnsentBytes;
@@ -71,6 +83,7 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
     memory_source = limits.memory.source;
   }
   size_buffers(options);
+  count_socket_buffers(sources, hard_limit, options);
   // A leader keeps three eighths of the hard limit as log entries for a lagging member, and more
   // only in spare memory.
   options.knows_spare_memory =

@@ -45,6 +45,16 @@ std::string decode_mount_path(std::string_view text) {
   return path;
 }
 
+/// Returns what follows `name` in a line of `memory.stat`.
+std::optional<std::string> statistic(const std::optional<std::string>& text,
+                                     std::string_view name) {
+  if (!text) return std::nullopt;
+  for (const std::string_view line : split_nonempty(*text, "\n")) {
+    if (line.starts_with(name)) return std::string(line.substr(name.size()));
+  }
+  return std::nullopt;
+}
+
 struct CgroupMount {
   std::string root;   ///< the cgroup that the mount shows; empty for the root cgroup
   std::string point;  ///< the directory at which it shows that cgroup
@@ -63,6 +73,8 @@ class CgroupReader {
       read_cpu_max(dir + "/cpu.max");
       read_bytes(dir + "/memory.max", limits_.memory_max);
       read_bytes(dir + "/memory.high", limits_.memory_high);
+      if (limits_.memory_max.value != 0 && read_(dir + "/memory.max"))
+        limits_.socket_statistics = dir + "/memory.stat";
     }
     for (const std::string& dir : directories("cpu")) read_cfs_quota(dir);
     for (const std::string& dir : directories("memory")) {
@@ -150,11 +162,8 @@ class CgroupReader {
 
   /// In v1, this statistic includes the limits of the ancestors that a container cannot see.
   void read_inherited_bytes(const std::string& path) {
-    constexpr std::string_view kName = "hierarchical_memory_limit ";
-    const std::string text = read_(path).value_or("");
-    for (const std::string_view line : split_nonempty(text, "\n")) {
-      if (line.starts_with(kName)) take_bytes(path, line.substr(kName.size()), limits_.memory_max);
-    }
+    if (const auto text = statistic(read_(path), "hierarchical_memory_limit "))
+      take_bytes(path, *text, limits_.memory_max);
   }
 
   /// `text` holds the quota and the period, in microseconds.
@@ -188,5 +197,9 @@ class CgroupReader {
 }  // namespace
 
 CgroupLimits read_cgroup_limits(const ReadSystemFile& read) { return CgroupReader(read).run(); }
+
+std::uint64_t read_socket_bytes(const ReadSystemFile& read, const std::string& statistics) {
+  return parse_number<std::uint64_t>(statistic(read(statistics), "sock ").value_or("")).value_or(0);
+}
 
 }  // namespace truss

@@ -77,6 +77,7 @@ truss_library(net
     src/io/connection_input.cc
     src/io/connection_open.cc
     src/io/connection_output.cc
+    src/memory/receive_buffers.cc
     src/tls/tls_source.cc
     src/tls/tls_lineage.cc
     src/tls/tls_reloader.cc

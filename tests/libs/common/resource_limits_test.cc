@@ -36,6 +36,21 @@ TEST_CASE_FIXTURE(FakeMachine, "limits: without a cgroup, only the CPU affinity 
   CHECK(limits().problems.empty());
 }
 
+TEST_CASE_FIXTURE(FakeMachine, "limits: only a limit of cgroup v2 covers socket buffers") {
+  const ReadSystemFile read = [this](const std::string& path) {
+    return files.contains(path) ? std::optional(files[path]) : std::nullopt;
+  };
+  files["/proc/self/cgroup"] = "1:memory:/\n0::/pod/etcd";
+  files["/sys/fs/cgroup/memory/memory.limit_in_bytes"] = "536870912";
+  files["/sys/fs/cgroup/pod/memory.max"] = files["/sys/fs/cgroup/pod/etcd/memory.max"] = "max";
+  CHECK(read_cgroup_limits(read).socket_statistics.empty());
+  files["/sys/fs/cgroup/pod/memory.max"] = "536870912";
+  const std::string statistics = read_cgroup_limits(read).socket_statistics;
+  CHECK(read_socket_bytes(read, statistics) == 0);
+  files["/sys/fs/cgroup/pod/etcd/memory.stat"] = "anon 1\nsock 8192\nsock_throttled 2\n";
+  CHECK(read_socket_bytes(read, statistics) == 8192);
+}
+
 TEST_CASE_FIXTURE(FakeMachine, "limits: the strictest ancestor in cgroup v2 counts") {
   mount("/", "/cg\\040two", "cgroup2 cgroup2 rw");
   files["/proc/self/cgroup"] = "0::/pods/a:b/etcd";

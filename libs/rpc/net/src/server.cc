@@ -163,6 +163,7 @@ struct Server::Impl {
   ServiceTable table;
   std::shared_ptr<RejectionLog> rejections;  ///< from start() on
   HandshakePool handshakes{std::max<std::size_t>(options.io_threads, 1)};
+  const std::shared_ptr<ReceiveBuffers> receive_buffers = std::make_shared<ReceiveBuffers>();
   std::vector<std::unique_ptr<Worker>> workers;
   std::vector<Port> ports;
   std::size_t next_worker = 0;  ///< first worker's thread
@@ -250,6 +251,9 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   ConnectionHooks hooks;
   hooks.busy = worker.busy;
   hooks.memory = table.memory();
+  // The buffers of a Unix socket are charged to its sender, and do not grow.
+  if (hooks.memory != nullptr && hooks.memory->counts_sockets() && !is_unix_address(port->address))
+    hooks.receive_buffers = receive_buffers;
   hooks.first_byte_timeout = options.handshake_timeout;
   if (options.http_read_timeout > Duration::zero()) {
     hooks.first_byte_timeout = std::min(hooks.first_byte_timeout, options.http_read_timeout);

@@ -22,6 +22,7 @@ truss_test(net SANITIZED
     malformed_test.cc
     memory_account_test.cc
     memory_policy_test.cc
+    receive_buffers_test.cc
     redirect_test.cc
     tls_stream_test.cc
     websocket_test.cc

@@ -125,6 +125,27 @@ TEST_CASE_FIXTURE(AccountLab, "memory: large reads are served in order, below th
   CHECK(world.run_until_idle());
 }
 
+TEST_CASE_FIXTURE(AccountLab,
+                  "memory: socket buffers count once they exceed the container's rest") {
+  std::uint64_t socket_mib = 5;
+  const auto contained = std::make_shared<MemoryAccount>(
+      MemoryAccount::Dependencies{.limit = 512 * kMebibyte,
+                                  .hard_limit = {},
+                                  .used = [] { return 20 * kMebibyte; },
+                                  .buffers = [] { return std::uint64_t{0}; },
+                                  .clock = world.clock(),
+                                  .executor = *executor,
+                                  .sockets = [&] { return socket_mib * kMebibyte; },
+                                  .beyond_limit = 10 * kMebibyte});
+  contained->note(1);
+  CHECK(contained->used() == 20 * kMebibyte);
+  socket_mib = 40;
+  run_for(2);
+  contained->note(1);
+  CHECK(contained->used() == 50 * kMebibyte);
+  CHECK(contained->receive_buffer_bytes() == 32 * kMebibyte);
+}
+
 TEST_CASE_FIXTURE(AccountLab, "memory: the kernel's memory counts against a cgroup's hard limit") {
   const auto contained = std::make_shared<MemoryAccount>(
       MemoryAccount::Dependencies{.limit = 512 * kMebibyte,

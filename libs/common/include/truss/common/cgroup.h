@@ -28,9 +28,15 @@ struct CgroupLimits {
   ResourceLimit memory_max;           ///< in bytes; above it, the kernel kills the process
   ResourceLimit memory_high;          ///< in bytes; above it, the kernel slows the process down
   std::vector<std::string> problems;  ///< one line for each malformed file, which is ignored
+  /// The cgroup's `memory.stat` if `memory_max` also covers socket buffers, as it does in v2.
+  /// Otherwise it is empty.
+  std::string socket_statistics;
 };
 
 /// Reads the limits of this process from cgroup v1 and v2. Thread: any.
 CgroupLimits read_cgroup_limits(const ReadSystemFile& read);
+/// Returns the bytes in socket buffers according to CgroupLimits::socket_statistics, or 0 if that
+/// file does not state them. Thread: any.
+std::uint64_t read_socket_bytes(const ReadSystemFile& read, const std::string& statistics);
 
 }  // namespace truss

@@ -55,7 +55,9 @@ std::shared_ptr<net::MemoryAccount> make_memory_account(const Options& options, 
       .on_resize = on_resize,
       .on_reject = on_reject,
       .is_resumable = is_resumable,
-      .counts_kernel_memory = options.hard_memory_limit != nullptr});
+      .counts_kernel_memory = options.hard_memory_limit != nullptr,
+      .sockets = options.socket_memory,
+      .beyond_limit = options.memory_beyond_limit});
 }
 
 }  // namespace

@@ -57,6 +57,7 @@ void Connection::start(std::unique_ptr<Session> session) {
   started_ = thread_.clock().now();
   own_deadline_ = started_ + hooks_.handshake_timeout.value_or(hooks_.first_byte_timeout);
   handshake_due_ = session_ != nullptr;  // A client sends the first message.
+  update_receive_buffer();
   wait_readable();
   session_changed();
 }
@@ -159,6 +160,7 @@ void Connection::close(const Error& why) {
   thread_.post([self, doomed = std::move(session_)] {});
   thread_.cancel(timer_);
   if (socket_ != nullptr) {
+    if (hooks_.receive_buffers != nullptr) hooks_.receive_buffers->remove(socket_->native_handle());
     // A handshake step may still use the descriptor. In that case, the destructor closes it.
     handshake_abandoned_ = true;
     std::error_code ignored;

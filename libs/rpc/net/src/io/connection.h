@@ -10,6 +10,7 @@
 #include "io/io_thread_impl.h"
 #include "io/session.h"
 #include "io/socket.h"
+#include "memory/receive_buffers.h"
 #include "truss/net/memory_account.h"
 
 namespace truss::net {
@@ -39,6 +40,8 @@ struct ConnectionHooks {
   std::shared_ptr<BusyConnections> busy;
   /// Bounds the output that waits for the socket. Null: there is no memory limit.
   std::shared_ptr<MemoryAccount> memory;
+  /// Null unless the socket's buffers count toward the limit of `memory`.
+  std::shared_ptr<ReceiveBuffers> receive_buffers;
   /// Called if the peer is rejected or disconnects before the connection is open, or if its
   /// certificate is revoked later.
   std::function<void(const Rejection& why)> refused;
@@ -123,6 +126,7 @@ class Connection final : public Flushable,
   bool is_input_delayed() const;
   bool wait_for_memory();
   void read_socket();
+  void update_receive_buffer();
   ByteView take_share(ByteView bytes);
   void take_backlog();
   void yield_turn();
@@ -134,6 +138,7 @@ class Connection final : public Flushable,
   void take_end();
   void choose();
   bool wants_input() const { return session_ == nullptr || session_->wants_input(); }
+  bool socket_may_take_more();
   bool write_some(ByteView bytes, std::size_t& taken);
   bool write_held();
   bool write_pending();
@@ -159,6 +164,8 @@ class Connection final : public Flushable,
   std::string backlog_;  ///< input that the session has not taken yet, from backlog_from_ on
   std::size_t backlog_from_ = 0;
   std::size_t written_since_read_ = 0;
+  std::size_t read_since_update_ = 0;     ///< see update_receive_buffer()
+  std::size_t unsent_limit_ = SIZE_MAX;   ///< see socket_may_take_more()
   std::optional<MonoTime> armed_for_;     ///< when `timer_` expires
   std::optional<MonoTime> own_deadline_;  ///< for the handshake, the first bytes or the close
   std::optional<MonoTime> write_deadline_;

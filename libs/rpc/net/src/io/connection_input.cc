@@ -22,6 +22,8 @@ constexpr Duration kInputRetryInterval = std::chrono::milliseconds(10);
 constexpr Duration kMaxInputDelay = std::chrono::milliseconds(500);
 /// What is read stays in memory while the input waits, so reads shrink to this as the memory fills.
 constexpr std::size_t kMinReadBytes = 16u << 10;
+/// The kernel enlarges a receive buffer only during reads, by a small multiple of what they took.
+constexpr std::size_t kBytesPerBufferUpdate = 16U << 10;
 
 }  // namespace
 
@@ -81,6 +83,8 @@ void Connection::read_socket() {
   std::span<char> buffer = thread_.read_buffer();
   if (hooks_.memory != nullptr)
     buffer = buffer.first(std::clamp(hooks_.memory->allowance(), kMinReadBytes, buffer.size()));
+  if (hooks_.receive_buffers != nullptr)
+    hooks_.receive_buffers->prepare_read(socket_->native_handle());
   const IoOutcome got = stream_->read(buffer);
   written_since_read_ = 0;
   // TLS stops reading before the buffer is full, but not while half of a large one is free.
@@ -89,11 +93,19 @@ void Connection::read_socket() {
   if (got.kind == IoOutcome::Kind::kWouldBlock) return;
   if (got.kind == IoOutcome::Kind::kEnd) return take_end();
   if (got.kind == IoOutcome::Kind::kBroken) return close(broken(got));
+  read_since_update_ += got.bytes;
+  if (read_since_update_ >= kBytesPerBufferUpdate) update_receive_buffer();
   if (lingering_) return;
   backlog_ = take_share(ByteView(buffer.data(), got.bytes));
   if (input_exhausted || hooks_.busy == nullptr) return;
   input_waits_ = true;
   yield_turn();
+}
+
+void Connection::update_receive_buffer() {
+  read_since_update_ = 0;
+  if (hooks_.receive_buffers == nullptr) return;
+  hooks_.receive_buffers->update(socket_->native_handle(), hooks_.memory->receive_buffer_bytes());
 }
 
 /// Passes input to the session until the connection's time is up. Returns the rest.

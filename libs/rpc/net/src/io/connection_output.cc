@@ -7,6 +7,7 @@
 
 #include "io/connection.h"
 #include "truss/net/io_thread.h"
+#include "truss/net/server.h"
 
 /// The part of Connection that writes the session's output and handles a socket that is full.
 namespace truss::net {
@@ -41,9 +42,20 @@ void Connection::socket_writable() {
   session_changed();
 }
 
+/// If the socket's buffers count toward the memory limit, its unsent bytes are bounded like those
+/// of a stream. The kernel would still fill its last segment of up to 64 KiB, so it is asked first.
+bool Connection::socket_may_take_more() {
+  if (hooks_.receive_buffers == nullptr) return true;
+  const std::size_t limit = std::min(hooks_.memory->allowance(), kMultiplexedUnsentBytes);
+  if (std::exchange(unsent_limit_, limit) != limit) limit_unsent(*socket_, limit);
+  pollfd state{socket_->native_handle(), POLLOUT, 0};
+  return limit == kMultiplexedUnsentBytes || ::poll(&state, 1, 0) != 0;
+}
+
 /// Sets `taken` to the number of bytes written. Returns false if the connection failed and is
 /// closed.
 bool Connection::write_some(ByteView bytes, std::size_t& taken) {
+  if (!socket_may_take_more()) return true;
   const IoOutcome put = stream_->write(bytes);
   if (put.kind == IoOutcome::Kind::kBroken) {
     write_broke(broken(put));
@@ -53,6 +65,7 @@ bool Connection::write_some(ByteView bytes, std::size_t& taken) {
   if (taken == 0) return true;
   write_deadline_.reset();
   if (hooks_.memory != nullptr) moved_at_ = thread_.clock().now();
+  if (hooks_.receive_buffers != nullptr) hooks_.memory->note(taken);
   written_since_read_ += taken;
   session_->wrote(taken);
   return true;

@@ -85,7 +85,12 @@ MemoryAccount::Counts MemoryAccount::counts() const {
 
 std::uint64_t MemoryAccount::kernel_bytes() const {
   const Lock lock(mutex_);
-  return estimate_kernel_bytes();
+  return estimate_kernel_bytes() + measure_socket_bytes();
+}
+
+std::uint64_t MemoryAccount::measure_socket_bytes() const {
+  if (!counts_sockets() || hard_limit_ == 0) return 0;
+  return std::max(p_.sockets(), p_.beyond_limit) - p_.beyond_limit;
 }
 
 std::uint64_t MemoryAccount::estimate_kernel_bytes() const {
@@ -131,13 +136,14 @@ void MemoryAccount::sample(MonoTime now) {
                  "the charges do not balance");
   }
   unsampled_bytes_ = 0;
-  sampled_bytes_ = p_.used() + estimate_kernel_bytes();
+  const std::uint64_t sockets = measure_socket_bytes();
+  sampled_bytes_ = p_.used() + estimate_kernel_bytes() + sockets;
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
   delays_input_ = must_delay_input(thresholds(), sampled_bytes_, calls_.all);
   allowance_ = stream_allowance(thresholds(), sampled_bytes_);
 
-  const std::uint64_t explained = p_.buffers() + open_.all + calls_.all;
+  const std::uint64_t explained = p_.buffers() + sockets + open_.all + calls_.all;
   const std::uint64_t rest = sampled_bytes_ - std::min(sampled_bytes_, explained);
   if (now >= period_ends_) {
     lowest_base_ = {rest, now < period_ends_ + kBasePeriod ? lowest_base_[0] : rest};

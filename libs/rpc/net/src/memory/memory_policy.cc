@@ -87,6 +87,10 @@ std::size_t read_allowance(const MemoryThresholds& at, std::uint64_t used) {
   return used > at.half ? 2 * at.share : at.usable - used;
 }
 
+std::uint64_t receive_buffer_pool(const MemoryThresholds& at, std::uint64_t beyond_limit) {
+  return std::max(at.hard / 16, beyond_limit / 2);
+}
+
 Admission admit(const MemoryThresholds& at, std::uint64_t used, const Granted& granted,
                 const MemoryDemand& demand) {
   const bool is_write = demand.purpose == Purpose::kWrite;

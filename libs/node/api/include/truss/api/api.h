@@ -70,6 +70,10 @@ struct Options {
   std::function<std::uint64_t()> hard_memory_limit;
   /// Measures the memory of the process. If the function is empty, that is anonymous_memory().
   std::function<std::uint64_t()> memory_used;
+  /// Measures the socket buffers. It is empty unless the container's limit covers them.
+  std::function<std::uint64_t()> socket_memory;
+  /// The bytes by which the container's limit exceeds the hard limit. Sockets use them first.
+  std::uint64_t memory_beyond_limit = 0;
   bool client_fairness = true;    ///< serve clients fairly by cost, instead of in order of arrival
   std::size_t watch_threads = 1;  ///< that encode events; streams are dealt out to them in turn
   std::size_t read_threads = 1;   ///< how many CPUs the reads of each cost class may use

@@ -59,6 +59,10 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
     std::function<bool(std::string_view path)> is_resumable = {};
     /// Whether the hard limit also covers the kernel's memory for the process, as a cgroup's does.
     bool counts_kernel_memory = false;
+    /// Measures the socket buffers. It is empty unless the container's limit covers them.
+    std::function<std::uint64_t()> sockets = {};
+    /// The bytes by which the container's limit exceeds the hard limit. Sockets use them first.
+    std::uint64_t beyond_limit = 0;
   };
 
   /// What one object of a client holds. It is released on destruction. Thread: one at a time.
@@ -170,6 +174,11 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   std::size_t allowance() const { return allowance_.load(std::memory_order_relaxed); }
   /// See must_delay_input().
   bool delays_input() const { return delays_input_.load(std::memory_order_relaxed); }
+  bool counts_sockets() const { return p_.sockets != nullptr; }
+  /// See receive_buffer_pool().
+  std::uint64_t receive_buffer_bytes() const {
+    return receive_buffer_pool(thresholds(), p_.beyond_limit);
+  }
   bool is_resumable(std::string_view path) const {
     return p_.is_resumable && p_.is_resumable(path);
   }
@@ -186,7 +195,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   /// Checks whether the container was resized, and returns the limit.
   std::uint64_t refresh_limit();
   Counts counts() const;
-  /// Returns the estimate of the kernel's memory that counts toward the limit.
+  /// Returns the estimate of the kernel's memory that counts toward the limit, including sockets.
   std::uint64_t kernel_bytes() const;
   /// Drops the waiting claims, and stops using the executor.
   void stop();
@@ -226,6 +235,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   void record(Charge& charge, std::size_t bytes);
   Holdings holdings_of(const Charge& charge, std::size_t growth, bool with_similar);
   std::uint64_t estimate_kernel_bytes() const;
+  std::uint64_t measure_socket_bytes() const;
   void refresh(std::size_t bytes);
   void sample(MonoTime now);
   void release_freed_memory(MonoTime now);

@@ -50,6 +50,9 @@ std::size_t burst_allowance(const MemoryThresholds& at, std::uint64_t used);
 /// Returns how large the estimated responses of the running reads may be together. A read holds its
 /// records before it knows the size of its response.
 std::size_t read_allowance(const MemoryThresholds& at, std::uint64_t used);
+/// Returns how far the receive buffers of all clients together may grow. They can fill at any
+/// moment, so they must fit into the reserve, or into the memory `beyond_limit`.
+std::uint64_t receive_buffer_pool(const MemoryThresholds& at, std::uint64_t beyond_limit);
 
 /// What a large message is for. Each purpose has a queue of its own.
 enum class Purpose : std::uint8_t { kWrite, kRead, kReplay, kEvent };
