@@ -2,6 +2,7 @@
 
 #include "bucket_impl.h"
 #include "page_checksum.h"
+#include "truss/bolt/borrowed_values.h"
 #include "truss/common/check.h"
 #include "tx_impl.h"
 
@@ -254,5 +255,7 @@ void Bucket::set_fill_percent(double fill) {
 }
 
 void Bucket::isolate_large_values() { impl_->isolates = true; }
+
+void borrow_values(const Bucket& bucket) { Bucket::Impl::of(bucket).borrows = true; }
 
 }  // namespace truss::bolt

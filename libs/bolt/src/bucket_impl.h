@@ -85,6 +85,7 @@ struct Bucket::Impl {
   bool removed = false;
   double fill = 0.5;
   bool isolates = false;      ///< see Bucket::isolate_large_values()
+  bool borrows = false;       ///< see borrow_values()
   std::uint64_t version = 0;  ///< counts changes, for cursors
   absl::btree_map<ByteView, std::unique_ptr<Impl>> children;
 

@@ -2,6 +2,8 @@
 
 #include <cstring>
 
+#include "page_checksum.h"
+
 namespace truss::bolt {
 
 void DirtyPage::prefetch() const {
@@ -24,6 +26,7 @@ std::span<const ByteView> PageEncoder::encode(const DirtyPage& page) {
   } else {
     char* out = reserve(page.bytes);
     encode_page(page.items, page.leaf, page.id, 0, out, page.bytes);
+    if (page.checksum_txid != 0) add_checksums(page.items, out, page.bytes, page.checksum_txid);
     parts_.emplace_back(out, page.bytes);
   }
   return parts_;

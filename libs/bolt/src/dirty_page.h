@@ -14,6 +14,7 @@ struct DirtyPage {
   const char* image = nullptr;  ///< if null, the page is encoded from `items` when it is written
   std::span<const Item> items{};
   bool leaf = false;
+  std::uint64_t checksum_txid = 0;  ///< if not 0, a page without an image gets checksums
 
   /// Prefetches what encoding the page will read.
   void prefetch() const;

@@ -15,6 +15,8 @@ namespace {
 constexpr std::uint64_t kMaxObjectBytes = std::uint64_t{1} << 31;
 /// A node with so few items is never split (it gets overflow pages).
 constexpr std::uint32_t kNeverSplit = 2 * kMinKeysPerPage;
+/// Beyond this size of page images, a commit encodes new leaves twice instead of keeping them.
+constexpr std::uint64_t kMaxImageBytes = 16 << 20;
 
 class Spiller {
  public:
@@ -115,14 +117,30 @@ class Spiller {
       tx_.dirty.push_back({id, pages * page_size_, nullptr, items, leaf});
       return Item::page(first_key, id, 0);
     }
-    char* out = tx_.new_page(id, pages);
+    const bool is_repeated = kept_free_ > 0 && leaf && pages == 1 &&
+                             tx_.dirty.size() * page_size_ >= kMaxImageBytes && are_new(items);
+    if (is_repeated) {
+      tx_.dirty.push_back({id, page_size_, nullptr, items, true, tx_.meta.txid});
+      scratch_.resize(page_size_);
+    }
+    char* out = is_repeated ? scratch_.data() : tx_.new_page(id, pages);
     encode_page(items, leaf, id, static_cast<std::uint32_t>(pages - 1), out, pages * page_size_);
     const std::uint32_t checksum =
         kept_free_ > 0 ? add_checksums(items, out, pages * page_size_, tx_.meta.txid) : 0;
     return Item::page(first_key, id, checksum);
   }
 
+  /// Bytes in the mapping could differ between two encodings.
+  bool are_new(std::span<const Item> items) const {
+    const std::less<const char*> before;
+    const char* const end = tx_.view.base + tx_.view.page_limit * page_size_;
+    return std::ranges::all_of(items, [&](const Item& item) {
+      return before(item.key().data(), tx_.view.base) || !before(item.key().data(), end);
+    });
+  }
+
   Tx::Impl& tx_;
+  std::string scratch_;
   bool isolates_;
   std::uint64_t page_size_;
   std::uint64_t kept_free_;  ///< bytes of each page

@@ -156,11 +156,13 @@ Result<> Bucket::Impl::put(ByteView key, ByteView value, bool is_bucket) {
     return {};
   }
   // Key and value side by side, and next to the pair put before: the page is then one copy.
-  char* room = tx.writer->bytes.bytes(key.size() + value.size());
+  char* room = tx.writer->bytes.bytes(key.size() + (borrows ? 0 : value.size()));
   std::memcpy(room, key.data(), key.size());
-  if (!value.empty()) std::memcpy(room + key.size(), value.data(), value.size());
-  leaf->insert(tx.writer->objects, at,
-               Item::pair({room, key.size()}, {room + key.size(), value.size()}, is_bucket));
+  if (!borrows) {
+    if (!value.empty()) std::memcpy(room + key.size(), value.data(), value.size());
+    value = {room + key.size(), value.size()};
+  }
+  leaf->insert(tx.writer->objects, at, Item::pair({room, key.size()}, value, is_bucket));
   if (leaf->count > kMaxItems) return split_full(key, at + 1 == leaf->count);
   return {};
 }

@@ -3,6 +3,7 @@
 
 #include "page_checksum.h"
 #include "support.h"
+#include "truss/bolt/borrowed_values.h"
 #include "truss/bolt/builder.h"
 #include "truss/bolt/image_verifier.h"
 #include "truss/bolt/immutable_lookup.h"
@@ -121,6 +122,25 @@ TEST_CASE("checksums: a new file gets them unless the program opts out") {
     CHECK(notices_corruption(disk, {.page_checksums = false}));
   }
   SUBCASE("opted out") { CHECK_FALSE(notices_corruption(disk, {.page_checksums = false})); }
+}
+
+TEST_CASE("checksums: a commit that is too large to keep its page images is intact") {
+  truss::testing::SimFileSystem disk;
+  const auto db = must(DB::open(disk, "/db", {}));
+  const std::string value(900, 'v');
+  // The second commit mixes new records with those of the file.
+  for (const int first : {100'000, 105'000}) {
+    Tx tx = must(db->begin_write());
+    Bucket bucket = must(tx.create_bucket_if_absent("b"));
+    borrow_values(bucket);
+    for (int i = first; i < first + 20'000; i += 2)
+      must(bucket.put(std::to_string(i + first % 3), value));
+    must(tx.commit());
+  }
+  CHECK(must(verify_file(disk, "/db")).empty());
+  Tx tx = must(db->begin_read());
+  CHECK(get(bucket_of(tx, "b"), "124998") == value);
+  CHECK(pairs_of(bucket_of(tx, "b")).size() == 20'000);
 }
 
 TEST_CASE("checksums: an existing file gets them only on request") {

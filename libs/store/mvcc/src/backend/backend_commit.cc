@@ -1,4 +1,5 @@
 #include "backend/backend_impl.h"
+#include "truss/bolt/borrowed_values.h"
 #include "truss/common/check.h"
 #include "truss/common/space_claims.h"
 #include "truss/schema/records.h"
@@ -129,6 +130,7 @@ Result<> Backend::Impl::write_batch(bolt::Tx& tx, const Batch& batch) {
   TRUSS_ASSIGN(auto keys, tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
   keys.set_fill_percent(0.9);  // revisions only ascend
   keys.isolate_large_values();
+  bolt::borrow_values(keys);
   for (std::size_t i = 0; i < batch.records.size(); ++i) {
     const StoredRecord& record = batch.records[i];
     TRUSS_TRY(keys.put(RevisionKey(record.revision, record.tombstone).view(), record.bytes.view()));
