@@ -19,7 +19,7 @@ AuthStore::AuthStore(AuthBackend& backend, TokenProvider& tokens, Logger& logger
       tokens_(tokens),
       logger_(logger),
       options_(options),
-      state_(std::make_shared<const State>(
+      state_(std::make_unique<State>(
           State{options.level < CompatLevel::k37 ? TieOrder::kAsGiven : TieOrder::kByEnd})) {}
 
 AuthStore::~AuthStore() = default;
@@ -46,7 +46,8 @@ Result<> AuthStore::recover() {
   next.enabled ? tokens_.enable() : tokens_.disable();
   forget_tokens(next);
   // As in etcd, a new database gets auth revision 1, which commit() stores.
-  next.revision == 0 ? commit(std::move(next)) : publish(std::move(next));
+  const auto replace = [&] { std::swap(*state_, next); };
+  next.revision == 0 ? commit(replace) : publish(replace);
   return {};
 }
 
@@ -55,33 +56,25 @@ Result<> AuthStore::recover() {
 void AuthStore::forget_tokens(const State& next) {
   for (const auto& [name, account] : state_->users) {
     const Account* now = next.user(name);
-    if (now == nullptr || now->user.password != account->user.password) {
+    if (now == nullptr || now->user.password != account.user.password) {
       tokens_.invalidate_user(name);
     }
   }
 }
 
-std::shared_ptr<const AuthStore::State> AuthStore::state() const {
-  const std::lock_guard lock(mutex_);
-  return state_;
+void AuthStore::publish(absl::FunctionRef<void()> change) {
+  const std::scoped_lock lock(mutex_);
+  change();
+  revision_.store(state_->revision, std::memory_order_release);
+  enabled_.store(state_->enabled, std::memory_order_release);
 }
 
-void AuthStore::publish(State next) {
-  const bool enabled = next.enabled;
-  const std::uint64_t revision = next.revision;
-  auto shared = std::make_shared<const State>(std::move(next));
-  {
-    const std::lock_guard lock(mutex_);
-    state_.swap(shared);
-  }
-  revision_.store(revision, std::memory_order_release);
-  enabled_.store(enabled, std::memory_order_release);
-}
-
-void AuthStore::commit(State next) {
-  ++next.revision;
-  backend_.put(BucketId::kAuth, schema::kAuthRevisionKey, schema::encode_u64(next.revision));
-  publish(std::move(next));
+void AuthStore::commit(absl::FunctionRef<void()> change) {
+  publish([&] {
+    change();
+    ++state_->revision;
+  });
+  backend_.put(BucketId::kAuth, schema::kAuthRevisionKey, schema::encode_u64(state_->revision));
 }
 
 // --- Identifying the user --------------------------------------------------------------------
@@ -100,49 +93,45 @@ AuthInfo AuthStore::info_from_common_name(std::string_view name) const {
 }
 
 Result<PasswordCheck> AuthStore::password_check(std::string_view user) const {
-  const auto all = state();
-  if (!all->enabled) return Unexpected(errors::auth_not_enabled());
-  const Account* account = all->user(user);
-  if (account == nullptr) return PasswordCheck{{}, all->revision, errors::auth_failed()};
+  const std::scoped_lock lock(mutex_);
+  if (!state_->enabled) return Unexpected(errors::auth_not_enabled());
+  const Account* account = state_->user(user);
+  if (account == nullptr) return PasswordCheck{{}, state_->revision, errors::auth_failed()};
   if (account->user.no_password.value_or(false)) {
-    return PasswordCheck{{}, all->revision, errors::no_password_user()};
+    return PasswordCheck{{}, state_->revision, errors::no_password_user()};
   }
-  return PasswordCheck{account->user.password, all->revision, errors::auth_failed()};
+  return PasswordCheck{account->user.password, state_->revision, errors::auth_failed()};
 }
 
 // --- Authorization ---------------------------------------------------------------------------
 
-/// Returns the keys that the user may access, or null if the user has the root role.
-Result<const KeyRanges*> AuthStore::State::granted(const AuthInfo& info,
-                                                   schema::PermissionType type) const {
+Result<std::shared_ptr<const Access>> AuthStore::granted(const AuthInfo& info) const {
+  if (!enabled()) return nullptr;
+  const std::scoped_lock lock(mutex_);
+  if (!state_->enabled) return nullptr;
   if (info.revision == 0) return Unexpected(errors::user_empty());
-  if (info.revision < revision) return Unexpected(errors::old_revision());
-  const Account* account = user(info.user);
+  if (info.revision < state_->revision) return Unexpected(errors::old_revision());
+  const Account* account = state_->user(info.user);
   if (account == nullptr) return Unexpected(errors::permission_denied());
-  if (account->is_root) return nullptr;
-  return type == schema::PermissionType::kRead ? &account->readable : &account->writable;
+  return account->is_root ? nullptr : state_->access(*account);
 }
 
 Result<> AuthStore::is_permitted(const AuthInfo& info, ByteView key, ByteView range_end,
                                  schema::PermissionType type) const {
-  if (!enabled()) return {};
-  const auto all = state();
-  if (!all->enabled) return {};
-  TRUSS_ASSIGN(const KeyRanges* const ranges, all->granted(info, type));
-  if (ranges == nullptr || ranges->contains(key, range_end)) return {};
+  TRUSS_ASSIGN(const auto access, granted(info));
+  if (access == nullptr || access->keys(type).contains(key, range_end)) return {};
   return Unexpected(errors::permission_denied());
 }
 
 Result<> AuthStore::are_keys_permitted(const AuthInfo& info, schema::PermissionType type,
                                        FirstKeyFrom first_key_from) const {
-  const auto all = state();
   std::optional<std::string> key = first_key_from({});
-  if (!all->enabled || !key) return {};
-  TRUSS_ASSIGN(const KeyRanges* const ranges, all->granted(info, type));
+  if (!key) return {};
+  TRUSS_ASSIGN(const auto access, granted(info));
   // Check only the first key of the set in each granted range, and then skip to the end of that
   // range. An empty end means that the range is unbounded.
-  while (ranges != nullptr && key) {
-    const std::optional<ByteView> end = ranges->end_of_range(*key);
+  while (access != nullptr && key) {
+    const std::optional<ByteView> end = access->keys(type).end_of_range(*key);
     if (!end) return Unexpected(errors::permission_denied());
     key = end->empty() ? std::nullopt : first_key_from(*end);
   }
@@ -150,9 +139,12 @@ Result<> AuthStore::are_keys_permitted(const AuthInfo& info, schema::PermissionT
 }
 
 std::size_t AuthStore::writable_ranges(std::string_view user) const {
-  const auto all = state();
-  const Account* account = all->user(user);
-  return account != nullptr ? account->writable.size() : 0;
+  std::unique_lock lock(mutex_);
+  const Account* account = state_->user(user);
+  if (account == nullptr) return 0;
+  const auto access = state_->access(*account);
+  lock.unlock();
+  return access->keys(schema::PermissionType::kWrite).size();
 }
 
 Result<> AuthStore::is_put_permitted(const AuthInfo& info, ByteView key) const {
@@ -171,40 +163,40 @@ Result<> AuthStore::is_delete_range_permitted(const AuthInfo& info, ByteView key
 
 Result<> AuthStore::is_admin_permitted(const AuthInfo& info) const {
   if (!enabled()) return {};
-  const auto all = state();
-  if (!all->enabled) return {};
+  const std::scoped_lock lock(mutex_);
+  if (!state_->enabled) return {};
   if (info.user.empty()) return Unexpected(errors::user_empty());
-  const Account* account = all->user(info.user);
+  const Account* account = state_->user(info.user);
   if (account == nullptr) return Unexpected(errors::user_not_found());
   if (!account->is_root) return Unexpected(errors::permission_denied());
   return {};
 }
 
 bool AuthStore::has_role(std::string_view user, std::string_view role) const {
-  const auto all = state();
-  const Account* account = all->user(user);
+  const std::scoped_lock lock(mutex_);
+  const Account* account = state_->user(user);
   return account != nullptr && has(account->user.roles, role);
 }
 
 // --- Queries ---------------------------------------------------------------------------------
 
 Result<std::vector<std::string>> AuthStore::user_get(std::string_view name) const {
-  const auto all = state();
-  const Account* account = all->user(name);
+  const std::scoped_lock lock(mutex_);
+  const Account* account = state_->user(name);
   if (account == nullptr) return Unexpected(errors::user_not_found());
   return account->user.roles;
 }
 
 std::vector<std::string> AuthStore::user_list() const {
-  const auto all = state();
+  const std::scoped_lock lock(mutex_);
   std::vector<std::string> names;
-  for (const auto& [name, account] : all->users) names.push_back(name);
+  for (const auto& [name, account] : state_->users) names.push_back(name);
   return names;
 }
 
 Result<std::vector<schema::Permission>> AuthStore::role_get(std::string_view name) const {
-  const auto all = state();
-  const schema::AuthRole* role = all->role(name);
+  const std::scoped_lock lock(mutex_);
+  const schema::AuthRole* role = state_->role(name);
   if (role == nullptr) return Unexpected(errors::role_not_found());
   // From 3.6 on, etcd reports that the root role may read and write all keys.
   if (name != kRoot || options_.level < CompatLevel::k36) return role->permissions;
@@ -213,9 +205,9 @@ Result<std::vector<schema::Permission>> AuthStore::role_get(std::string_view nam
 }
 
 std::vector<std::string> AuthStore::role_list() const {
-  const auto all = state();
+  const std::scoped_lock lock(mutex_);
   std::vector<std::string> names;
-  for (const auto& [name, role] : all->roles) names.push_back(name);
+  for (const auto& [name, role] : state_->roles) names.push_back(name);
   return names;
 }
 

@@ -18,38 +18,38 @@ Unexpected reject(Error error) { return Unexpected(std::move(error)); }
 
 }  // namespace
 
-void AuthStore::put_user(State& next, schema::AuthUser user) {
+void AuthStore::store_user(const schema::AuthUser& user) {
   backend_.put(BucketId::kAuthUsers, user.name, schema::encode_auth_user(user));
-  next.set_user(std::move(user));
 }
 
-void AuthStore::put_role(State& next, schema::AuthRole role) {
+void AuthStore::put_user(schema::AuthUser user) {
+  store_user(user);
+  commit([&] { state_->set_user(std::move(user)); });
+}
+
+void AuthStore::put_role(schema::AuthRole role) {
   backend_.put(BucketId::kAuthRoles, role.name, schema::encode_auth_role(role));
-  next.set_role(std::move(role));
+  commit([&] { state_->set_role(std::move(role)); });
 }
 
 // --- Enabling, disabling and logging in ------------------------------------------------------
 
 Result<> AuthStore::enable() {
   if (enabled()) return {};
-  State next = *state();
-  const Account* root = next.user(kRoot);
+  const Account* root = state_->user(kRoot);
   if (root == nullptr) return reject(errors::root_user_not_exist());
   if (!root->is_root) return reject(errors::root_role_not_exist());
   backend_.put(BucketId::kAuth, schema::kAuthEnabledKey, ByteView("\1", 1));
-  next.enabled = true;
   tokens_.enable();
-  publish(std::move(next));
+  publish([this] { state_->enabled = true; });
   logger_.info("enabled authentication");
   return {};
 }
 
 void AuthStore::disable() {
   if (!enabled()) return;
-  State next = *state();
   backend_.put(BucketId::kAuth, schema::kAuthEnabledKey, ByteView("\0", 1));
-  next.enabled = false;
-  commit(std::move(next));
+  commit([this] { state_->enabled = false; });
   tokens_.disable();
   logger_.info("disabled authentication");
 }
@@ -58,12 +58,14 @@ void AuthStore::disable() {
 Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
                                             std::uint64_t raft_index) const {
   if (!enabled()) return reject(errors::auth_not_enabled());
-  const auto all = state();
-  const Account* account = all->user(request.name);
+  std::unique_lock lock(mutex_);
+  const Account* account = state_->user(request.name);
   if (account == nullptr || account->user.no_password.value_or(false)) {
     return reject(errors::auth_failed());
   }
-  return tokens_.assign(request.name, all->revision, request.simple_token, raft_index);
+  const std::uint64_t revision = state_->revision;
+  lock.unlock();
+  return tokens_.assign(request.name, revision, request.simple_token, raft_index);
 }
 
 // --- Users -----------------------------------------------------------------------------------
@@ -90,58 +92,51 @@ Result<std::string> AuthStore::choose_password(const std::string& plain,
 Result<> AuthStore::user_add(const UserAddRequest& request) {
   if (request.name.empty()) return reject(errors::user_empty());
   TRUSS_TRY(check_name(request.name));
-  State next = *state();
-  if (next.user(request.name) != nullptr) return reject(errors::user_already_exist());
+  if (state_->user(request.name) != nullptr) return reject(errors::user_already_exist());
   schema::AuthUser user{.name = request.name, .no_password = request.no_password};
   if (!request.no_password) {
     TRUSS_ASSIGN(user.password, choose_password(request.password, request.hashed_password));
   }
-  put_user(next, std::move(user));
-  commit(std::move(next));
+  put_user(std::move(user));
   logger_.info("added a user", {{"user-name", request.name}});
   return {};
 }
 
 Result<> AuthStore::user_delete(const UserDeleteRequest& request) {
   if (enabled() && request.name == kRoot) return reject(errors::invalid_auth_management());
-  State next = *state();
-  if (next.users.erase(request.name) == 0) return reject(errors::user_not_found());
+  if (state_->user(request.name) == nullptr) return reject(errors::user_not_found());
   backend_.remove(BucketId::kAuthUsers, request.name);
-  commit(std::move(next));
+  commit([&] { state_->remove_user(request.name); });
   tokens_.invalidate_user(request.name);
   logger_.info("deleted a user", {{"user-name", request.name}});
   return {};
 }
 
 Result<> AuthStore::user_change_password(const UserChangePasswordRequest& request) {
-  State next = *state();
-  const Account* account = next.user(request.name);
+  const Account* account = state_->user(request.name);
   if (account == nullptr) return reject(errors::user_not_found());
   schema::AuthUser user = account->user;
   user.password.clear();
   if (!user.no_password.value_or(false) || options_.level == CompatLevel::k34) {
     TRUSS_ASSIGN(user.password, choose_password(request.password, request.hashed_password));
   }
-  put_user(next, std::move(user));
-  commit(std::move(next));
+  put_user(std::move(user));
   tokens_.invalidate_user(request.name);
   logger_.info("changed a password of a user", {{"user-name", request.name}});
   return {};
 }
 
 Result<> AuthStore::user_grant_role(const UserGrantRoleRequest& request) {
-  State next = *state();
-  const Account* account = next.user(request.user);
+  const Account* account = state_->user(request.user);
   if (account == nullptr) return reject(errors::user_not_found());
-  if (request.role != kRoot && next.role(request.role) == nullptr) {
+  if (request.role != kRoot && state_->role(request.role) == nullptr) {
     return reject(errors::role_not_found());
   }
   schema::AuthUser user = account->user;
   if (has(user.roles, request.role)) return {};
   user.roles.insert(std::lower_bound(user.roles.begin(), user.roles.end(), request.role),
                     request.role);
-  put_user(next, std::move(user));
-  commit(std::move(next));
+  put_user(std::move(user));
   logger_.info("granted a role to a user",
                {{"user-name", request.user}, {"added-role-name", request.role}});
   return {};
@@ -151,13 +146,11 @@ Result<> AuthStore::user_revoke_role(const UserRevokeRoleRequest& request) {
   if (enabled() && request.user == kRoot && request.role == kRoot) {
     return reject(errors::invalid_auth_management());
   }
-  State next = *state();
-  const Account* account = next.user(request.user);
+  const Account* account = state_->user(request.user);
   if (account == nullptr) return reject(errors::user_not_found());
   schema::AuthUser user = account->user;
   if (std::erase(user.roles, request.role) == 0) return reject(errors::role_not_granted());
-  put_user(next, std::move(user));
-  commit(std::move(next));
+  put_user(std::move(user));
   logger_.info("revoked a role from a user",
                {{"user-name", request.user}, {"revoked-role-name", request.role}});
   return {};
@@ -168,25 +161,26 @@ Result<> AuthStore::user_revoke_role(const UserRevokeRoleRequest& request) {
 Result<> AuthStore::role_add(const RoleAddRequest& request) {
   if (request.name.empty()) return reject(errors::role_empty());
   TRUSS_TRY(check_name(request.name));
-  State next = *state();
-  if (next.role(request.name) != nullptr) return reject(errors::role_already_exist());
-  put_role(next, {request.name, {}});
-  commit(std::move(next));
+  if (state_->role(request.name) != nullptr) return reject(errors::role_already_exist());
+  put_role({request.name, {}});
   logger_.info("created a role", {{"role-name", request.name}});
   return {};
 }
 
 Result<> AuthStore::role_delete(const RoleDeleteRequest& request) {
   if (enabled() && request.name == kRoot) return reject(errors::invalid_auth_management());
-  State next = *state();
-  if (next.roles.erase(request.name) == 0) return reject(errors::role_not_found());
+  if (state_->role(request.name) == nullptr) return reject(errors::role_not_found());
   backend_.remove(BucketId::kAuthRoles, request.name);
-  const auto before = next.users;
-  for (const auto& [name, account] : before) {
-    schema::AuthUser user = account->user;
-    if (std::erase(user.roles, request.name) > 0) put_user(next, std::move(user));
+  std::vector<schema::AuthUser> users;
+  for (const std::string& name : state_->users_with(request.name)) {
+    schema::AuthUser& user = users.emplace_back(state_->user(name)->user);
+    std::erase(user.roles, request.name);
+    store_user(user);
   }
-  commit(std::move(next));
+  commit([&] {
+    state_->roles.erase(request.name);
+    for (schema::AuthUser& user : users) state_->set_user(std::move(user));
+  });
   logger_.info("deleted a role", {{"role-name", request.name}});
   return {};
 }
@@ -199,8 +193,7 @@ Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& requ
   if (options_.level > CompatLevel::k34 && !is_valid_range(given)) {
     return reject(errors::invalid_auth_management());
   }
-  State next = *state();
-  const schema::AuthRole* found = next.role(request.role);
+  const schema::AuthRole* found = state_->role(request.role);
   if (found == nullptr) return reject(errors::role_not_found());
   schema::AuthRole role = *found;
   auto& all = role.permissions;
@@ -214,23 +207,20 @@ Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& requ
     go_sort(all, by_key,
             options_.level == CompatLevel::k34 ? GoRelease::k119 : GoRelease::kCurrent);
   }
-  put_role(next, std::move(role));
-  commit(std::move(next));
+  put_role(std::move(role));
   logger_.info("granted/updated a permission to a user", {{"user-name", request.role}});
   return {};
 }
 
 Result<> AuthStore::role_revoke_permission(const RoleRevokePermissionRequest& request) {
-  State next = *state();
-  const schema::AuthRole* found = next.role(request.role);
+  const schema::AuthRole* found = state_->role(request.role);
   if (found == nullptr) return reject(errors::role_not_found());
   schema::AuthRole role = *found;
   const auto revoked = std::erase_if(role.permissions, [&](const schema::Permission& p) {
     return p.key == request.key && p.range_end == request.range_end;
   });
   if (revoked == 0) return reject(errors::permission_not_granted());
-  put_role(next, std::move(role));
-  commit(std::move(next));
+  put_role(std::move(role));
   logger_.info("revoked a permission on range", {{"role-name", request.role}});
   return {};
 }

@@ -413,3 +413,24 @@ TEST_CASE("a set of keys is checked like each of its keys, with one lookup per g
     }
   }
 }
+
+TEST_CASE("users who share roles follow each change of those roles") {
+  Fixture f;
+  f.allow("first", {PermissionType::kWrite, "a", ""});
+  REQUIRE(f.store.user_add({.name = "second", .no_password = true}));
+  REQUIRE(f.store.user_grant_role({"second", "first"}));
+  f.secure();
+  const auto may_put = [&](const std::string& user, ByteView key) {
+    return f.store.is_put_permitted(f.now(user), key).has_value();
+  };
+  CHECK((may_put("first", "a") && may_put("second", "a") && !may_put("second", "b")));
+  REQUIRE(f.store.role_grant_permission({"first", {{PermissionType::kWrite, "b", ""}}}));
+  CHECK((may_put("first", "b") && may_put("second", "b")));
+  REQUIRE(f.store.user_revoke_role({"first", "first"}));
+  CHECK((!may_put("first", "b") && may_put("second", "b")));
+  REQUIRE(f.store.role_delete({"first"}));
+  REQUIRE(f.store.role_add({"first"}));
+  REQUIRE(f.store.user_grant_role({"first", "first"}));
+  CHECK((!may_put("first", "b") && !may_put("second", "b")));
+  CHECK(f.store.user_get("second")->empty());
+}

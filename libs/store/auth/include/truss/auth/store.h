@@ -25,6 +25,8 @@ inline constexpr std::string_view kRoot = "root";
 
 using cluster::CompatLevel;
 
+class Access;
+
 struct StoreOptions {
   /// The etcd version to match. 3.4 hashes passwords when the entry is applied, and accepts any
   /// range in a permission. 3.6 lists the permissions of the root role. 3.7 checks empty key ranges
@@ -43,8 +45,8 @@ struct PasswordCheck {
 
 /// Stores users, roles and permissions. Corresponds to etcd's `auth.AuthStore`.
 ///
-/// Queries read an immutable copy of the whole state, which each change replaces, so readers never
-/// wait for a change. The errors are defined in errors.h.
+/// Queries and changes hold a lock only to look up or replace a user or a role. The errors are
+/// defined in errors.h.
 ///
 /// Thread: recover() and the changes, from enable() to role_revoke_permission(), are called only by
 /// the thread that applies the raft log. Const methods may be called from any thread.
@@ -145,14 +147,18 @@ class AuthStore {
   struct Account;
   struct State;
 
-  std::shared_ptr<const State> state() const;
-  /// Makes `next` visible to all readers.
-  void publish(State next);
-  /// Increments and stores the auth revision, then publishes `next`.
-  void commit(State next);
+  /// Applies `change` to the state, and makes the result visible to all readers at once.
+  void publish(absl::FunctionRef<void()> change);
+  /// Like publish(), but it also increments and stores the auth revision.
+  void commit(absl::FunctionRef<void()> change);
   void forget_tokens(const State& next);
-  void put_user(State& next, schema::AuthUser user);
-  void put_role(State& next, schema::AuthRole role);
+  void store_user(const schema::AuthUser& user);
+  /// These two store the record, and commit it.
+  void put_user(schema::AuthUser user);
+  void put_role(schema::AuthRole role);
+  /// Returns the user's permissions, or null if nothing restricts the user.
+  /// Errors: user_empty, old_revision, and permission_denied for an unknown user.
+  Result<std::shared_ptr<const Access>> granted(const AuthInfo& info) const;
   Result<> is_permitted(const AuthInfo& info, ByteView key, ByteView range_end,
                         schema::PermissionType type) const;
   Result<std::string> choose_password(const std::string& plain, const std::string& hashed) const;
@@ -163,8 +169,8 @@ class AuthStore {
   const StoreOptions options_;
   std::atomic<bool> enabled_{false};
   std::atomic<std::uint64_t> revision_{0};
-  mutable std::mutex mutex_;  // guards `state_`; held only to copy or swap the pointer
-  std::shared_ptr<const State> state_;
+  mutable std::mutex mutex_;  // guards `state_`, which the changing thread reads without it
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace truss::auth
