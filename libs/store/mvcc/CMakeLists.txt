@@ -51,6 +51,9 @@ truss_library(mvcc
     src/backend/database_copy.cc
     src/store/compaction_scan.cc
     src/store/history_sizes.cc
+    src/index/creation_orders.cc
+    src/index/recent_counts.cc
+    src/watch/change_search.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

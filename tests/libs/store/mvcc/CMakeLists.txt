@@ -27,6 +27,7 @@ truss_test(mvcc SANITIZED
     checkpoint_test.cc
     io_budget_test.cc
     large_values_test.cc
+    growth_test.cc
   LINK lease mvcc schema bolt common common_testing test_support)
 target_include_directories(tests-mvcc PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src)
 target_link_libraries(tests-mvcc PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

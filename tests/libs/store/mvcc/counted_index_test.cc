@@ -178,7 +178,7 @@ class IndexComparison {
   }
   void compare(const KeyRange& range, std::int64_t at) {
     const std::vector<std::string> want = reference_.live(range, at);
-    const auto count = index_.count(range, at);
+    const auto count = index_.count(range, end_of_revision(at));
     if (count || at == now_) CHECK(count == static_cast<std::int64_t>(want.size()));
     if (count && at < now_) ++counted_past_;
     IndexScan scan{range, end_of_revision(at), random_.below(2) == 0, random_.below(3) == 0};

@@ -243,3 +243,30 @@ TEST_CASE("pages that lie are not noted, and do no harm") {
     show(noted, bytes, 16 * kPage);
   }
 }
+
+TEST_CASE("the old index is freed first only if memory runs short") {
+  Fixture leader;
+  Fixture member;
+  for (int i = 0; i < 6000; ++i) leader.put("k" + std::to_string(i % 5000), "v");
+  leader.backend->force_commit();
+  member.put("old", "v");
+  const Image image(leader);
+  image.store(member);
+  bool has_room = true;
+  const auto noted = std::make_shared<ReceivedIndex>(ReceivedIndex::kMostBytes,
+                                                     [&](std::uint64_t) { return has_room; });
+  SUBCASE("enough room") { show(*noted, image.bytes, 1 << 20); }
+  SUBCASE("short during the transfer") {
+    has_room = false;
+    show(*noted, image.bytes, 1 << 20);
+    CHECK(noted->size() == 0);
+  }
+  SUBCASE("short after the transfer") {
+    show(*noted, image.bytes, 1 << 20);
+    has_room = false;
+  }
+  install(member, noted);
+  CHECK(member.logger.contains("freeing the key index") == !has_room);
+  CHECK(member.get({.key = "old"}).kvs.empty());
+  check_same(member, leader);
+}

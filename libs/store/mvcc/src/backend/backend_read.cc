@@ -137,28 +137,50 @@ bool left_out(cluster::CompatLevel level, ByteView bucket, ByteView key) {
   return key == schema::kStorageVersionKey && level >= cluster::CompatLevel::k36;
 }
 
+/// The keys and values of a leaf are adjacent in the file, and one long CRC is much faster than
+/// many short ones.
+class JoinedCrc {
+ public:
+  /// The bytes must stay valid until value() is called.
+  void add(ByteView bytes) {
+    if (bytes.data() == run_.data() + run_.size()) {
+      run_ = {run_.data(), run_.size() + bytes.size()};
+    } else {
+      crc_ = crc32c(std::exchange(run_, bytes), crc_);
+    }
+  }
+  std::uint32_t value() const { return crc32c(run_, crc_); }
+
+ private:
+  std::uint32_t crc_ = 0;
+  ByteView run_;
+};
+
 }  // namespace
 
 Result<std::uint32_t> Backend::hash(cluster::CompatLevel level) {
   const ScopedTime timed(impl_->clock, impl_->metrics.hashes);
   TRUSS_ASSIGN(auto view, committed());
-  std::uint32_t crc = 0;
+  JoinedCrc crc;
   auto buckets = view.tx().cursor();
   TRUSS_ASSIGN(auto top, buckets.first());
   while (top) {
-    crc = crc32c(top->key, crc);
+    crc.add(top->key);
     TRUSS_ASSIGN(const auto bucket, view.tx().bucket(top->key));
     if (!bucket)
       return fail(Code::kCorruption, "top-level key is not a bucket: " + truss::quoted(top->key));
     auto cursor = bucket->cursor();
     TRUSS_ASSIGN(auto pair, cursor.first());
     while (pair) {
-      if (!left_out(level, top->key, pair->key)) crc = crc32c(pair->value, crc32c(pair->key, crc));
+      if (!left_out(level, top->key, pair->key)) {
+        crc.add(pair->key);
+        crc.add(pair->value);
+      }
       TRUSS_ASSIGN(pair, cursor.next());
     }
     TRUSS_ASSIGN(top, buckets.next());
   }
-  return crc;
+  return crc.value();
 }
 
 }  // namespace truss::mvcc

@@ -43,7 +43,7 @@ KeyIndex::Put KeyIndex::put(ByteView key, Revision revision, RecordTraits traits
     entry->put(revision, traits);
     tree_.insert(place, std::move(made));
   }
-  log_.add(revision.main, *entry, true);
+  log_.add(revision, *entry, true);
   note_lease(*entry, traits.lease);
   return {entry, entry->created(), entry->version()};
 }
@@ -86,7 +86,7 @@ void KeyIndex::tombstone(std::span<KeyEntry* const> live, Revision first) {
     forget_lease(*entry);
     tree_.advance(place, *entry);
     tree_.modify(place, [&](KeyEntry& found) { found.tombstone(first); });
-    log_.add(first.main, *entry, false);
+    log_.add(first, *entry, false);
     ++first.sub;
   }
 }
@@ -136,7 +136,10 @@ RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_
   const bool has_same_keys =
       tree_.summary().same_keys_since <= at || tree_.summarize(ranks).same_keys_since <= at;
   // Each key that was created after `at` can move the end of the result by one live key.
-  const std::size_t changes = has_same_keys ? 0 : log_.since(at).value_or(SIZE_MAX);
+  const std::size_t changes =
+      has_same_keys
+          ? 0
+          : log_.since(end_of_revision(at)).transform(std::ranges::size).value_or(SIZE_MAX);
   // count() reads the log if that is no longer than the range. Otherwise the range is scanned.
   const std::size_t counting = changes <= live ? changes : ranks.last - ranks.first;
   // If the limit ends the read early, narrow `ranks` to the part that the read can reach.
@@ -159,14 +162,22 @@ RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_
           .longest_key = found.longest_key};
 }
 
-std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, std::int64_t at) const {
+std::size_t KeyIndex::entries_in(const KeyRange& range) const {
+  const KeyTree::Place first = tree_.lower_bound(range.key);
+  return tree_.rank(end_of(range, first)) - tree_.rank(first);
+}
+
+std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, Revision at) const {
   const KeyTree::Place first = tree_.lower_bound(range.key);
   const KeyTree::Place last = end_of(range, first);
-  const auto now = static_cast<std::int64_t>(tree_.live_before(last) - tree_.live_before(first));
+  auto live = static_cast<std::int64_t>(tree_.live_before(last) - tree_.live_before(first));
   const auto events = log_.since(at);
   // Scanning the range is cheaper than reading a longer log.
-  if (!events || static_cast<std::int64_t>(*events) > now) return std::nullopt;
-  return now - log_.growth(range, *events);
+  if (!events || std::ssize(*events) > live) return std::nullopt;
+  for (const GenerationLog::Event& event : *events) {
+    if (range.contains(event.entry->key())) live -= event.born ? 1 : -1;
+  }
+  return live;
 }
 
 std::optional<std::string> KeyIndex::compact(std::int64_t at, ByteView from, std::size_t limit,

@@ -97,13 +97,14 @@ class KeyIndex {
                       bool descending = false) const;
   /// Returns an upper bound for the size of every record.
   std::uint64_t largest_record() const { return tree_.summary().largest.bytes(); }
-  /// Returns the number of creations and deletions of keys after the revision `at`, which count()
-  /// must examine. Returns nullopt if they are no longer all known.
-  std::optional<std::size_t> changes_since(std::int64_t at) const { return log_.since(at); }
+  /// Returns the latest creations and deletions of keys, which count() must examine.
+  const GenerationLog& generations() const { return log_; }
+  /// Returns the number of keys in the range, including the deleted ones, without visiting them.
+  std::size_t entries_in(const KeyRange& range) const;
   /// Returns how many keys of the range are live at the revision `at`, without visiting them.
   /// Returns nullopt if too many keys were created or deleted since then, so that the caller must
   /// scan the range.
-  std::optional<std::int64_t> count(const KeyRange& range, std::int64_t at) const;
+  std::optional<std::int64_t> count(const KeyRange& range, Revision at) const;
 
   /// Compacts at most `limit` keys to the revision `at`, starting at the key `from`. Adds the
   /// removed changes to `dropped`, if it is given. Returns the key to continue with, or nullopt

@@ -24,7 +24,8 @@ void add(std::vector<ReceivedIndex::Range>& ranges, std::uint64_t offset, std::u
 
 }  // namespace
 
-ReceivedIndex::ReceivedIndex(std::size_t most_bytes) : impl_(std::make_unique<Impl>(most_bytes)) {}
+ReceivedIndex::ReceivedIndex(std::size_t most_bytes, HasRoom has_room)
+    : impl_(std::make_unique<Impl>(most_bytes, std::move(has_room))) {}
 ReceivedIndex::~ReceivedIndex() = default;
 
 std::vector<ReceivedIndex::Range> ReceivedIndex::take(std::uint64_t offset, ByteView bytes) {
@@ -54,8 +55,12 @@ Result<RecordFacts> read_facts(ByteView key, ByteView value) {
                      RecordTraits::of(kv.key, kv.value, lease).size};
 }
 
-ReceivedIndex::Impl::~Impl() {
+void ReceivedIndex::Impl::clear() {
   for (KeyEntry* entry : entries) KeyEntry::Deleter()(entry);
+  entries.clear();
+  pages_ = std::vector<Page>();
+  notes.clear();
+  page_size = 0;
 }
 
 KeyEntry* ReceivedIndex::Impl::entry_of(const RecordFacts& record) {
@@ -64,7 +69,6 @@ KeyEntry* ReceivedIndex::Impl::entry_of(const RecordFacts& record) {
                                                                        : entries.lower_bound(key);
   if (at != entries.end() && (*at)->key() == key) return *at;
   KeyEntry* entry = KeyEntry::make(key, record.lease != 0).release();
-  bytes_noted += sizeof(KeyEntry) + key.size();
   entries.insert(at, entry);
   return entry;
 }
@@ -84,6 +88,7 @@ std::vector<ReceivedIndex::Range> ReceivedIndex::Impl::take(std::uint64_t offset
     const auto meta = bolt::choose_meta(bytes, "received");
     page_size = meta ? meta->meta.page_size : 0;
   }
+  if (has_room && !has_room(bytes.size())) clear();
   if (page_size == 0 || offset % page_size != 0) return {{offset, bytes.size()}};
   std::vector<Range> ranges;
   notes.emplace_back();

@@ -26,8 +26,11 @@ struct RecordFacts {
 Result<RecordFacts> read_facts(ByteView key, ByteView value);
 
 struct ReceivedIndex::Impl final : bolt::KnownLeaves {
-  explicit Impl(std::size_t most) : most_bytes(most) {}
-  ~Impl() override;
+  Impl(std::size_t most, HasRoom room) : most_bytes(most), has_room(std::move(room)) {}
+  ~Impl() override { clear(); }
+
+  /// Frees the notes and the entries.
+  void clear();
 
   /// The entry of a record's key, made if there is none.
   KeyEntry* entry_of(const RecordFacts& record);
@@ -89,6 +92,7 @@ struct ReceivedIndex::Impl final : bolt::KnownLeaves {
   };
 
   const std::size_t most_bytes;
+  const HasRoom has_room;
   std::uint64_t page_size = 0;           ///< 0: the head of the file told none
   std::vector<Page> pages_;              ///< by page number
   std::vector<std::vector<Note>> notes;  ///< one for each take()

@@ -24,7 +24,7 @@ Result<std::int64_t> Store::Impl::read_revision_locked(std::int64_t wanted,
 
 std::int64_t Store::live_keys(ByteView key, ByteView range_end) const {
   const std::shared_lock lock(impl_->mutex);
-  return impl_->index.count({key, range_end}, impl_->current).value_or(0);
+  return impl_->index.count({key, range_end}, end_of_revision(impl_->current)).value_or(0);
 }
 
 Result<RangeResult> Store::Impl::range(const RangeRequest& request, std::int64_t now,

@@ -111,26 +111,70 @@ bool RangeReader::visit_slice(IndexScan& scan, std::size_t most, Visit&& visit) 
 }
 
 /// The tree counts a subtree without visiting it if no key in it was created or deleted since the
-/// revision. If one slice does not finish the count, the index's log of creations and deletions is
-/// usually shorter than the remaining keys, so it is tried before the scan continues.
-Result<std::int64_t> RangeReader::count(const KeyRange& range) {
-  IndexScan scan{.range = range, .at = at_, .count = true};
-  const auto add = [&](const KeyEntry&, const KeyEntry::Item&) {
+/// revision.
+void RangeReader::count_slice(IndexScan& scan, std::size_t most) {
+  visit_slice(scan, most, [&](const KeyEntry&, const KeyEntry::Item&) {
     ++scan.counted;
     return true;
-  };
-  visit_slice(scan, kFirstCountSlice, add);
-  if (!scan.done && at_ == end_of_revision(at_.main)) {
-    if (const auto logged = store_.index.count(range, at_.main)) {
-      keys_scanned_ += static_cast<std::int64_t>(store_.index.changes_since(at_.main).value_or(0));
-      return *logged;
-    }
-  }
+  });
+}
+
+Result<std::int64_t> RangeReader::count_rest(IndexScan scan) {
   while (!scan.done) {
     TRUSS_TRY(relock());
-    visit_slice(scan, slice_keys(), add);
+    count_slice(scan, slice_keys());
   }
   return scan.counted;
+}
+
+/// If one slice does not finish the count, two shortcuts are tried before the scan continues: the
+/// index's log of creations and deletions, and the count of a list's previous page.
+Result<std::int64_t> RangeReader::count(const KeyRange& range) {
+  IndexScan scan{.range = range, .at = at_, .count = true};
+  count_slice(scan, kFirstCountSlice);
+  if (scan.done) return scan.counted;
+  const KeyIndex& index = store_.index;
+  if (const auto logged = index.count(range, at_)) {
+    keys_scanned_ += index.generations().since(at_).transform(std::ranges::ssize).value_or(0);
+    return *logged;
+  }
+  if (at_ > end_of_revision(store_.current) || at_ != end_of_revision(at_.main))
+    return count_rest(std::move(scan));
+  const auto wider = store_.recent_counts.around(range, at_.main);
+  if (wider && wider->first == wider->end) return wider->count;
+  const bool subtracts =
+      wider && index.entries_in({wider->first, wider->end}) < index.entries_in(range);
+  if (subtracts) scan = {.range = {wider->first, wider->end}, .at = at_, .count = true};
+  TRUSS_ASSIGN(const std::int64_t counted, count_rest(std::move(scan)));
+  const std::int64_t keys = subtracts ? wider->count - counted : counted;
+  store_.recent_counts.add(range, at_.main, keys);
+  return keys;
+}
+
+/// The second key shows whether there are more. If both were created in one revision, the result
+/// depends on how Go sorts all matches.
+bool RangeReader::collect_first_created(const RangeRequest& request, const RangePlan& plan,
+                                        std::optional<CreationOrder>& order) {
+  if (plan.sort_target != SortTarget::kCreate || plan.limit != 1 || plan.needed != SIZE_MAX ||
+      request.min_mod_revision != 0 || request.max_mod_revision != 0)
+    return false;
+  const KeyRange range{request.key, request.range_end};
+  const KeyIndex& index = store_.index;
+  const auto keys =
+      static_cast<std::size_t>(index.count(range, index.generations().newest()).value_or(0));
+  if (keys < CreationOrders::kMinKeys) return false;
+  const CreationQuery query{
+      .at = at_,
+      .least = request.min_create_revision,
+      .most = request.max_create_revision != 0 ? request.max_create_revision : INT64_MAX,
+      .descending = plan.descending};
+  const auto [first, wants_order] = store_.creation_orders.first(range, index.generations(), query);
+  if (wants_order && keys <= CreationOrders::kMaxKeys && index.generations().since(at_))
+    order.emplace(std::min(at_, index.generations().newest()));
+  if (!first || (first->size() == 2 && first->front().created == first->back().created))
+    return false;
+  for (const CreatedKey& key : *first) matches_.push_back({key.entry, key.created});
+  return true;
 }
 
 /// Fills `matches_`, and returns the number of keys in the whole range.
@@ -138,6 +182,8 @@ Result<std::int64_t> RangeReader::collect(const RangeRequest& request, const Ran
                                           Missing& missing) {
   const KeyRange range{request.key, request.range_end};
   if (plan.needed == 0) return count(range);
+  std::optional<CreationOrder> order;
+  if (collect_first_created(request, plan, order)) return count(range);
   const bool by_value = plan.sort_target == SortTarget::kValue;
   const bool needs_create_or_version = plan.filters_create ||
                                        plan.sort_target == SortTarget::kVersion ||
@@ -150,6 +196,7 @@ Result<std::int64_t> RangeReader::collect(const RangeRequest& request, const Ran
     const std::optional<schema::KeyValueView> kv =
         needs_create_or_version ? entry.describe(item)
                                 : schema::KeyValueView{.mod_revision = item.main};
+    if (order) kv ? order->add({kv->create_revision, &entry}) : order.reset();
     if (kv && !passes_create_filter(request, *kv)) return true;
     if (!kv || by_value) missing.add(matches_.size(), item);
     matches_.push_back({&entry, kv ? sort_field(plan.sort_target, *kv) : 0});
@@ -160,6 +207,7 @@ Result<std::int64_t> RangeReader::collect(const RangeRequest& request, const Ran
   for (std::size_t most = std::min(plan.needed, slice_keys());;
        most = std::min(2 * most, slice_keys())) {
     if (!visit_slice(scan, most, consider)) return range.single() ? live : count(range);
+    if (scan.done && order) store_.creation_orders.keep(range, *std::move(order));
     if (scan.done) return live;
     unlock();
     // A large list is moved to more memory here, while writers can run.
@@ -287,7 +335,14 @@ Result<RangeResult> RangeReader::read(const RangeRequest& request, Store::Impl::
   result.more = matches_.size() > plan.limit;
   if (plan.sorts() && matches_.size() > 1) sort_matches(plan);
   if (matches_.size() > plan.limit) matches_.resize(plan.limit);
-  if (!matches_.empty()) {
+  if (plan.sort_target == SortTarget::kValue && !request.keys_only &&
+      values == Store::Impl::Values::kInPlace) {
+    // The sort has already fetched the records.
+    result.kvs.reserve(matches_.size());
+    for (const Match& match : matches_)
+      result.kvs.push_back(std::move(records_[static_cast<std::size_t>(match.order)]));
+    result.pages = std::move(pages_);
+  } else if (!matches_.empty()) {
     TRUSS_TRY(request.keys_only ? load_keys(result.kvs) : load_values(values, result));
   }
   if (lock_.owns_lock()) lock_.unlock();  // Freeing the records can take long.

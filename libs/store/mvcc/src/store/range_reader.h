@@ -68,6 +68,13 @@ class RangeReader {
   bool visit_slice(IndexScan& scan, std::size_t most, Visit&& visit);
   /// Returns the number of keys in the range.
   Result<std::int64_t> count(const KeyRange& range);
+  /// Counts the keys of the next `most` entries, or of all remaining ones.
+  void count_slice(IndexScan& scan, std::size_t most);
+  Result<std::int64_t> count_rest(IndexScan scan);
+  /// Fills `matches_` with the first two keys in the order of creation, if that order is known.
+  /// Otherwise it returns false, and creates `order` if the caller's scan should fill it.
+  bool collect_first_created(const RangeRequest& request, const RangePlan& plan,
+                             std::optional<CreationOrder>& order);
   /// Fills `matches_`. Returns the number of keys in the range.
   Result<std::int64_t> collect(const RangeRequest& request, const RangePlan& plan,
                                Missing& missing);

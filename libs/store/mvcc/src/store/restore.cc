@@ -24,11 +24,29 @@ Unexpected out_of_order(Revision revision, bool tombstone) {
                                      to_hex(RevisionKey(revision, tombstone).view()));
 }
 
+/// Asks after each few records whether the index may grow further.
+class RoomCheck {
+ public:
+  explicit RoomCheck(const ReceivedIndex::HasRoom& has_room) : has_room_(has_room) {}
+
+  Result<> add(const RecordFacts& record) {
+    constexpr std::uint64_t kBytesPerCheck = 256 << 10;
+    bytes_ += sizeof(KeyEntry) + record.key.size();
+    if (bytes_ < kBytesPerCheck || !has_room_ || has_room_(std::exchange(bytes_, 0))) return {};
+    return fail(Code::kResourceExhausted, "the key index needs more memory than is spare");
+  }
+
+ private:
+  const ReceivedIndex::HasRoom& has_room_;
+  std::uint64_t bytes_ = 0;
+};
+
 /// Builds the index from the pages themselves; several, each of a part, do so side by side, so none
 /// shares a cache line with the next.
 class alignas(64) PartReader final : public bolt::LeafReader {
  public:
-  explicit PartReader(IndexBuilder::Part& part) : part_(part) {}
+  PartReader(IndexBuilder::Part& part, const ReceivedIndex::HasRoom& has_room)
+      : part_(part), room_(has_room) {}
   Result<bool> known(std::uint64_t) override { return false; }
   Result<> pair(const bolt::KeyValue& pair) override;
   void finish() override { part_.finish(); }
@@ -39,6 +57,7 @@ class alignas(64) PartReader final : public bolt::LeafReader {
 
  private:
   IndexBuilder::Part& part_;
+  RoomCheck room_;
   std::optional<Revision> first_;
   Revision last_{-1, 0};
 };
@@ -49,13 +68,14 @@ Result<> PartReader::pair(const bolt::KeyValue& pair) {
   last_ = record.revision;
   if (!first_) first_ = last_;
   part_.add(record);
-  return {};
+  return room_.add(record);
 }
 
 /// Builds it from what was noted of most pages.
 class ReceivedIndexReader final : public bolt::LeafReader {
  public:
-  explicit ReceivedIndexReader(ReceivedIndex& noted) : noted_(noted.impl()) {}
+  ReceivedIndexReader(ReceivedIndex& noted, const ReceivedIndex::HasRoom& has_room)
+      : noted_(noted.impl()), room_(has_room) {}
   Result<bool> known(std::uint64_t page) override {
     return noted_.visit(
         page, [this](KeyEntry* entry, const RecordFacts& facts) { return add(entry, facts); });
@@ -76,6 +96,7 @@ class ReceivedIndexReader final : public bolt::LeafReader {
   Result<> add(KeyEntry* entry, const RecordFacts& record);
 
   ReceivedIndex::Impl& noted_;
+  RoomCheck room_;
   absl::flat_hash_map<const KeyEntry*, LeaseId> leases_;
   Revision last_{-1, 0};
 };
@@ -89,7 +110,7 @@ Result<> ReceivedIndexReader::add(KeyEntry* entry, const RecordFacts& record) {
     leases_.insert_or_assign(entry, LeaseId{record.lease});
   else if (!leases_.empty())
     leases_.erase(entry);
-  return {};
+  return room_.add(record);
 }
 
 Store::Impl::Restored take_loaded(LoadedIndex& loaded, const schema::Meta& meta) {
@@ -100,12 +121,12 @@ Store::Impl::Restored take_loaded(LoadedIndex& loaded, const schema::Meta& meta)
 }  // namespace
 
 /// From the pages themselves, by several threads if they are many.
-Result<Store::Impl::Restored> Store::Impl::read_records(ReadView& records,
-                                                        std::int64_t finished) const {
+Result<Store::Impl::Restored> Store::Impl::read_records(
+    ReadView& records, std::int64_t finished, const ReceivedIndex::HasRoom& has_room) const {
   IndexBuilder builder(finished);
   std::vector<PartReader> parts;
   while (parts.size() < std::max(1U, options.restore_threads))
-    parts.emplace_back(builder.add_part());
+    parts.emplace_back(builder.add_part(), has_room);
   std::vector<bolt::LeafReader*> all;
   for (PartReader& part : parts) all.push_back(&part);
   TRUSS_TRY(records.read_leaves(all));
@@ -121,8 +142,9 @@ Result<Store::Impl::Restored> Store::Impl::read_records(ReadView& records,
   return out;
 }
 
-Result<Store::Impl::Restored> Store::Impl::read_received(ReadView& records, ReceivedIndex& noted) {
-  ReceivedIndexReader reader(noted);
+Result<Store::Impl::Restored> Store::Impl::read_received(ReadView& records, ReceivedIndex& noted,
+                                                         const ReceivedIndex::HasRoom& has_room) {
+  ReceivedIndexReader reader(noted, has_room);
   TRUSS_TRY(records.read_leaves(reader));
   Restored out;
   out.leases = reader.leases();
@@ -131,11 +153,13 @@ Result<Store::Impl::Restored> Store::Impl::read_received(ReadView& records, Rece
   return out;
 }
 
-Result<Store::Impl::Restored> Store::Impl::read_index(ReadView records, const schema::Meta& meta,
-                                                      ReceivedIndex* noted) const {
+Result<Store::Impl::Restored> Store::Impl::read_index(
+    ReadView& records, const schema::Meta& meta, ReceivedIndex* noted,
+    const ReceivedIndex::HasRoom& has_room) const {
   const std::int64_t finished = meta.finished_compact.value_or(-1);
-  TRUSS_ASSIGN(Restored out,
-               noted ? read_received(records, *noted) : read_records(records, finished));
+  const bool has_notes = noted != nullptr && noted->size() > 0;
+  TRUSS_ASSIGN(Restored out, has_notes ? read_received(records, *noted, has_room)
+                                       : read_records(records, finished, has_room));
   out.finished = finished;
   out.scheduled = meta.scheduled_compact.value_or(-1);
   return out;
@@ -152,6 +176,8 @@ void Store::Impl::take(Restored& restored) {
   current = std::max(restored.newest, compacted);
   ++generation;
   kept_slots.clear();
+  recent_counts.clear();
+  creation_orders.clear();
   if (restored.scheduled <= restored.finished) return;
   logger.info("resuming an unfinished compaction", {{"revision", restored.scheduled}});
   enqueue_compaction({restored.scheduled, restored.finished, true});
@@ -164,7 +190,7 @@ Result<> Store::Impl::restore() {
   LoadedIndex* const loaded = options.loaded_index;
   TRUSS_ASSIGN(Restored restored, loaded != nullptr && loaded->belongs_to(bolt::meta_of(state.tx()))
                                       ? take_loaded(*loaded, meta)
-                                      : read_index(std::move(records), meta, nullptr));
+                                      : read_index(records, meta, nullptr));
   std::unique_lock lock(mutex);
   take(restored);
   return {};
@@ -172,11 +198,32 @@ Result<> Store::Impl::restore() {
 
 Result<> Store::Impl::switch_to(ReadView records, const schema::Meta& meta, ReceivedIndex* noted,
                                 const std::function<void()>& adopt) {
-  TRUSS_ASSIGN(Restored restored, read_index(std::move(records), meta, noted));
+  Result<Restored> restored =
+      read_index(records, meta, noted, noted != nullptr ? noted->impl().has_room : nullptr);
+  const bool lacks_room =
+      noted != nullptr && !restored && restored.error().code == Code::kResourceExhausted;
+  if (!restored && !lacks_room) return Unexpected(std::move(restored).error());
+  if (noted != nullptr) noted->impl().clear();
+  if (lacks_room) {
+    logger.info(
+        "freeing the key index to make room for that of the snapshot; reads wait meanwhile");
+    if (links != nullptr) links->replace_keys({});
+  }
   hub->start_over([&] {
     std::unique_lock lock(mutex);
+    if (lacks_room) {
+      index = KeyIndex();
+      restored_leases.reset();
+      // The callback also returns freed memory to the system, when that is needed.
+      const auto note = [noted](std::uint64_t bytes) {
+        return noted->impl().has_room(bytes) || true;
+      };
+      restored = read_index(records, meta, nullptr, note);
+      // Readers must never see the empty index.
+      TRUSS_CHECK(restored.has_value(), restored.error().message);
+    }
     adopt();
-    take(restored);
+    take(*restored);
   });
   return {};
 }

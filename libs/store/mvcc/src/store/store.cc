@@ -5,6 +5,7 @@
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
 #include "truss/common/debug_check.h"
+#include "truss/mvcc/watch_lock.h"
 
 namespace truss::mvcc {
 
@@ -27,7 +28,7 @@ Result<std::unique_ptr<Store>> Store::open(Backend& backend, Executor& backgroun
 void Store::install(std::string received, Task done, std::shared_ptr<ReceivedIndex> noted) {
   impl_->forget_compactions();
   std::shared_ptr<const bolt::KnownLeaves> leaves;
-  if (noted) leaves = {noted, &noted->impl()};
+  if (noted && noted->size() > 0) leaves = {noted, &noted->impl()};
   impl_->backend->replace(
       std::move(received), std::move(leaves),
       [impl = impl_, noted = std::move(noted)](ReadView records, const schema::Meta& meta,
@@ -65,6 +66,7 @@ std::unique_ptr<WatchStream> Store::watch_stream(std::shared_ptr<WatchQueue> que
 }
 void Store::gather_events(bool on) { impl_->hub->set_gathering(on); }
 WatchStats Store::watch_stats() const { return impl_->hub->stats(); }
+bool is_watch_lock_busy(const Store& store) { return Store::Impl::of(store).hub->is_busy(); }
 
 Result<ReadView> Store::Impl::view(Revision oldest) {
   std::shared_lock lock(mutex);

@@ -12,12 +12,15 @@
 #include <string>
 #include <vector>
 
+#include "index/creation_orders.h"
 #include "index/dropped_records.h"
 #include "index/key_index.h"
+#include "index/recent_counts.h"
 #include "shared_mutex.h"
 #include "store/kept_hashes.h"
 #include "store/slots.h"
 #include "truss/mvcc/keys_hash.h"
+#include "truss/mvcc/received_index.h"
 #include "truss/mvcc/store.h"
 #include "truss/schema/revision.h"
 #include "watch/watch_hub.h"
@@ -103,16 +106,19 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
     std::int64_t finished = -1;   ///< the revision of the last finished compaction
   };
   /// Builds the index from `records`. `noted` is what was indexed while the database was being
-  /// received, or null.
-  Result<Restored> read_index(ReadView records, const schema::Meta& meta,
-                              ReceivedIndex* noted) const;
-  Result<Restored> read_records(ReadView& records, std::int64_t finished) const;
-  static Result<Restored> read_received(ReadView& records, ReceivedIndex& noted);
+  /// received, or null. Errors: kResourceExhausted once `has_room`, if it is given, returns false.
+  Result<Restored> read_index(ReadView& records, const schema::Meta& meta, ReceivedIndex* noted,
+                              const ReceivedIndex::HasRoom& has_room = nullptr) const;
+  Result<Restored> read_records(ReadView& records, std::int64_t finished,
+                                const ReceivedIndex::HasRoom& has_room) const;
+  static Result<Restored> read_received(ReadView& records, ReceivedIndex& noted,
+                                        const ReceivedIndex::HasRoom& has_room);
   /// Makes `restored` the state of the store. Requires the exclusive lock.
   void take(Restored& restored);
   Result<> restore();
   /// Switches to another database. Builds its index, and then calls `adopt`, which switches the
-  /// backend, under the exclusive lock.
+  /// backend, under the exclusive lock. If two indexes do not fit into the memory, it frees the old
+  /// one first, and holds the lock throughout.
   Result<> switch_to(ReadView records, const schema::Meta& meta, ReceivedIndex* noted,
                      const std::function<void()>& adopt);
   void attach_restored_leases();
@@ -177,6 +183,10 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
     std::shared_lock lock(mutex);
     return compacted;
   }
+  void read_key_index(absl::FunctionRef<void(const KeyIndex&)> read) const override {
+    const std::shared_lock lock(mutex);
+    read(index);
+  }
   Result<ReadView> view(Revision oldest) override;
   Result<> find_previous(std::span<Event* const> events) override;
   std::optional<KeyValue> record_at(Revision revision) override;
@@ -205,6 +215,10 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   std::int64_t current = 1;  // the newest revision that readers see
   std::int64_t compacted = -1;
   std::uint64_t generation = 0;  // counts the databases that were loaded
+
+  // These two describe `index`, and are used with the lock.
+  RecentCounts recent_counts;
+  CreationOrders creation_orders;
 
   std::mutex readers_mutex;  // guards `readers`
   std::multiset<std::int64_t> readers;

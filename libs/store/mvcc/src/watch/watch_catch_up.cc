@@ -174,7 +174,7 @@ bool WatchHub::advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock) {
     }
     if (!keeps_lock) lock.unlock();
     const MonoTime start = clock_.now();
-    Result<bool> outcome = replay.run_slice(view);
+    Result<bool> outcome = replay.run_slice(view, *source_);
     replay.add_time(clock_.now() - start);
     return outcome;
   }();

@@ -23,7 +23,7 @@
 namespace truss::mvcc {
 
 /// The functions of the store that WatchHub uses.
-class WatchSource {
+class WatchSource : public IndexSource {
  public:
   virtual std::int64_t current_revision() const = 0;
   virtual std::int64_t compact_revision() const = 0;
@@ -86,6 +86,8 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   /// Stops all deliveries. Call it before the store is destroyed.
   void shut_down();
   WatchStats stats() const;
+  /// See is_watch_lock_busy().
+  bool is_busy() const { return waiting_writers_ > 0 || !Lock(mutex_, std::try_to_lock); }
 
   // WatchStream forwards its calls to these functions.
   void close_stream(std::uint64_t stream);

@@ -24,6 +24,8 @@ constexpr std::size_t kMinPassBytes = 256 << 10;
 constexpr std::size_t kPassBytesPerEvent = 256;
 /// A smaller record is cheaper to copy than to look up.
 constexpr std::size_t kMinSharedRecordBytes = 4 << 10;
+/// Fetching one record takes about as long as scanning this many.
+constexpr std::size_t kWorkPerFetch = 8;
 
 std::pair<std::int64_t, std::size_t> identity_of(std::int64_t revision, ByteView key) {
   return {revision, std::hash<ByteView>()(key)};
@@ -93,9 +95,16 @@ WatchReplay::WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t curre
   position_ = {std::clamp<std::int64_t>(starts_.front(), 0, current + 1), 0};
 }
 
-Result<bool> WatchReplay::run_slice(ReadView& view) {
+/// A slice that searches never completes the pass. The hub can therefore still notice a compaction
+/// that has removed changes from the index.
+Result<bool> WatchReplay::run_slice(ReadView& view, const IndexSource& index) {
   work_ = 0;
-  TRUSS_ASSIGN(const bool is_complete, scan(view));
+  if (phase_ == Phase::kScanning) consider_search(index);
+  if (phase_ == Phase::kSearching) {
+    index.read_key_index([this](const KeyIndex& keys) { search(keys); });
+    return false;
+  }
+  TRUSS_ASSIGN(const bool is_complete, phase_ == Phase::kScanning ? scan(view) : fetch(view));
   if (!is_complete) return false;
   for (ReplayGroup& group : groups_) {
     group.result = SizedEvents(std::move(group.events));
@@ -126,6 +135,57 @@ Result<bool> WatchReplay::scan(ReadView& view) {
   }
 }
 
+/// The search visits all keys of the watched ranges. It begins only when the scan has cost as much,
+/// so a pass never takes much longer than either way alone.
+void WatchReplay::consider_search(const IndexSource& index) {
+  if (records_read_ <= std::max<std::uint64_t>(reconsidered_at_, kWorkPerFetch * events_)) return;
+  reconsidered_at_ = 2 * records_read_;
+  std::size_t keys = 0;
+  index.read_key_index([&](const KeyIndex& all) {
+    for (const ReplayGroup& group : groups_)
+      keys += group.full ? 0 : all.entries_in({group.filter.key, group.filter.end});
+  });
+  if (keys <= records_read_) phase_ = Phase::kSearching;
+}
+
+void WatchReplay::search(const KeyIndex& index) {
+  for (; searched_ < groups_.size(); ++searched_) {
+    ReplayGroup& group = groups_[searched_];
+    if (group.full) continue;
+    if (!search_) search_.emplace(group.filter, std::max(position_, {group.from, 0}), group.next);
+    if (work_ < kWorkPerSlice) work_ += search_->advance(index, kWorkPerSlice - work_);
+    if (!search_->is_complete()) return;
+    group.next = search_->end();
+    wanted_.append_range(search_->changes());
+    search_.reset();
+    // Overlapping replay groups would list the same changes many times.
+    if (wanted_.size() > 2 * std::max(max_events_, distinct_)) sort_wanted();
+  }
+  sort_wanted();
+  phase_ = Phase::kFetching;
+}
+
+void WatchReplay::sort_wanted() {
+  std::ranges::sort(wanted_, std::greater());
+  wanted_.erase(std::ranges::unique(wanted_).begin(), wanted_.end());
+  distinct_ = wanted_.size();
+}
+
+/// Returns false if the slice's work is used up.
+Result<bool> WatchReplay::fetch(ReadView& view) {
+  const auto see_one = [&](const ReadView::Record& record) {
+    return see(record).transform([] { return false; });
+  };
+  for (; !wanted_.empty() && wanted_.back().main <= last_ && full_ < groups_.size();
+       wanted_.pop_back()) {
+    if (work_ >= kWorkPerSlice) return false;
+    work_ += kWorkPerFetch;
+    position_ = {wanted_.back().main, wanted_.back().sub + 1};
+    TRUSS_TRY(view.scan(wanted_.back(), position_, see_one));
+  }
+  return true;
+}
+
 /// Whether every replay group that begins at or before the revision is full.
 bool WatchReplay::are_begun_groups_full(std::int64_t revision) {
   while (begun_ < starts_.size() && starts_[begun_] <= revision) ++begun_;
@@ -140,7 +200,8 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   by_key_.match(kv.key, [&](const std::vector<ReplayGroup*>& matches) {
     work_ += matches.size();
     for (ReplayGroup* group : matches) {
-      if (group->full || record.revision.main < group->from) continue;
+      if (group->full || record.revision.main < group->from || record.revision.main >= group->next)
+        continue;
       if (!event) event = values_.event_of(record);
       if (*event) take(*group, **event);
     }
@@ -184,7 +245,7 @@ void WatchReplay::stop_at(ReplayGroup& group, std::int64_t revision) {
 void WatchReplay::end_with(std::int64_t revision) {
   if (std::exchange(last_, revision) == revision) return;
   for (ReplayGroup& group : groups_) {
-    if (!group.full) group.next = revision + 1;
+    if (!group.full) group.next = std::min(group.next, revision + 1);
   }
 }
 

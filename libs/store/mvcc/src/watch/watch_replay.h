@@ -1,5 +1,7 @@
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -8,6 +10,7 @@
 #include <vector>
 
 #include "truss/mvcc/backend.h"
+#include "watch/change_search.h"
 #include "watch/coalesced_watch.h"
 #include "watch/key_range_map.h"
 
@@ -30,9 +33,22 @@ class ReplayedValues {
   std::size_t prune_at_ = 64;
 };
 
+/// Gives access to the store's key index.
+class IndexSource {
+ public:
+  /// Calls `read` with the store's lock.
+  virtual void read_key_index(absl::FunctionRef<void(const KeyIndex&)> read) const = 0;
+
+ protected:
+  ~IndexSource() = default;
+};
+
 /// One pass over the history, which collects one response for each of some coalesced watches. The
 /// pass runs in slices, and keeps copies of what it needs, so that it can run without the hub's
 /// lock.
+///
+/// A pass begins by reading every record. If few of them match, it searches the key index for the
+/// remaining changes, and then reads only their records.
 ///
 /// Thread: the hub's executor.
 class WatchReplay {
@@ -56,7 +72,7 @@ class WatchReplay {
 
   /// Continues for well under a millisecond. `view` must hold the records from position() on.
   /// Returns whether the pass is complete. Errors: kCorruption.
-  Result<bool> run_slice(ReadView& view);
+  Result<bool> run_slice(ReadView& view, const IndexSource& index);
 
   Revision position() const { return position_; }
   /// Whether a compaction at `compacted` may have removed records that the pass still needs.
@@ -70,7 +86,13 @@ class WatchReplay {
   Duration time_per_coalesced_watch() const { return time_ / coalesced_watches_; }
 
  private:
+  enum class Phase : std::uint8_t { kScanning, kSearching, kFetching };
+
   Result<bool> scan(ReadView& view);
+  void consider_search(const IndexSource& index);
+  void search(const KeyIndex& index);
+  void sort_wanted();
+  Result<bool> fetch(ReadView& view);
   Result<> see(const ReadView::Record& record);
   void take(ReplayGroup& group, const Event& event);
   void stop_at(ReplayGroup& group, std::int64_t revision);
@@ -94,6 +116,13 @@ class WatchReplay {
   std::size_t bytes_ = 0;       ///< the size of the records of those events
   std::size_t work_ = 0;        ///< the work done in the current slice
   std::uint64_t records_read_ = 0;
+
+  Phase phase_ = Phase::kScanning;
+  std::uint64_t reconsidered_at_ = 0;   ///< the `records_read_` of the next consider_search()
+  std::size_t searched_ = 0;            ///< the number of replay groups whose changes are known
+  std::optional<ChangeSearch> search_;  ///< of the next replay group
+  std::vector<Revision> wanted_;        ///< the records to fetch; the next one is last
+  std::size_t distinct_ = 0;            ///< the size of `wanted_` after the last sort_wanted()
 };
 
 }  // namespace truss::mvcc

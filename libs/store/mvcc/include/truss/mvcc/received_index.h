@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -22,7 +23,12 @@ class ReceivedIndex {
     std::uint64_t length = 0;
   };
 
-  explicit ReceivedIndex(std::size_t most_bytes = kMostBytes);
+  /// Whether memory is still spare after about `new_bytes` more were allocated. Thread: any.
+  using HasRoom = std::function<bool(std::uint64_t new_bytes)>;
+
+  /// Once `has_room` returns false, the notes are dropped. The store then also frees its old
+  /// index before it builds the new one, and reads wait meanwhile. Null: there is always room.
+  explicit ReceivedIndex(std::size_t most_bytes = kMostBytes, HasRoom has_room = nullptr);
   ~ReceivedIndex();
   ReceivedIndex(const ReceivedIndex&) = delete;
   ReceivedIndex& operator=(const ReceivedIndex&) = delete;
