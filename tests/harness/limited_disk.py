@@ -100,7 +100,7 @@ class _Volume:
     """The FUSE server of the single file behind the loop device."""
 
     def __init__(self, device, state):
-        self.device, self.state, self.data = device, state, os.memfd_create("volume")
+        self.device, self.state, self.data = device, state, ctypes.CDLL(None).memfd_create(b"volume", 0)
         self.delayed, self.operations_done, self.bytes_done = [], 0, 0
         os.ftruncate(self.data, VOLUME_BYTES)
 

@@ -39,6 +39,7 @@ truss_library(server
     src/apply/apply_snapshot.cc
     src/repair/database_donor.cc
     src/repair/online_repair.cc
+    src/snapshots/paced_read_ahead.cc
     src/snapshots/received_database.cc
     src/upkeep/wal_verifier.cc
     src/snapshots/snapshot_reader.cc

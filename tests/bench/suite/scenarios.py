@@ -238,6 +238,21 @@ def restart(site: Deployment, cache: str) -> Figures:
     return start | figures("list", site.send("list", count=1, timeout="60s"), DURATION)
 
 
+@scenario("backup-after-reboot", alone=True, megabytes=80)
+@scenario("large-backup-after-reboot", alone=True, extra=True, megabytes=300)
+def backup_after_reboot(site: Deployment, megabytes: int) -> Figures:
+    """A single member with {megabytes} MB restarts on the small disk with its files evicted. It then serves a light client, and sends a snapshot."""
+    site.start(1, disks=[0])
+    member = site.cluster[0]
+    site.fill(100 * megabytes, 10_000)
+    member.stop()
+    set_page_cache(member.data, cached=False)
+    site.limit_disks(DISKS["small"])
+    start = {"start_seconds": member.timed_start()}
+    light = light_client(site, 12)
+    return start | figures("snapshot", site.send("snapshot", count=1, timeout="120s"), DURATION) | figures("light_client", light)
+
+
 # --- Operations and containers -------------------------------------------------------------------
 
 @scenario("join")

@@ -1,6 +1,7 @@
 """Each test fails without one rule of the memory limit. README.md names the rules."""
 import asyncio
 import contextlib
+import time
 
 import pytest
 
@@ -9,7 +10,7 @@ from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import PUT, RANGE, WATCH
 from e2e.security.memory_clients import COMPACT, DELETE, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions, watch
 from e2e.security.protobuf import number, part
-from harness import TRUSS, wait_for
+from harness import TIMEOUT, TRUSS, wait_for
 from harness.faults import FaultyDisk
 
 pytestmark = NOT_SANITIZED
@@ -464,3 +465,64 @@ def test_a_stalled_transfer_gets_no_spare_memory(lab):
     write_megabytes(leader, 115)
     learner.pause()
     leader.wait_for_log(DROPPED + ".*has stopped responding")
+
+
+@pytest.mark.long
+def test_the_log_names_a_member_that_stays_behind_after_its_snapshot(lab):
+    leader, learner = begin_transfer(lab, 100_000_000)
+    wait_for(lambda: learner.get("data/000059", serializable=True), "the learner to catch up")
+    learner.pause()
+    write_megabytes(leader, 20)
+
+    async def small_writes(clients):
+        await asyncio.gather(*(clients.admin.call(PUT, put(b"small", 1)) for _ in range(500)))
+    for _ in range(12):
+        Clients(leader).run(small_writes)
+    leader.wait_for_log(DROPPED + ".*has not caught up within 30 s")
+
+
+def test_a_snapshot_needs_no_room_for_two_key_indexes(lab):
+    limit_mib, keys, name = 96, 240_000, b"k" * 120
+    cluster = lab.cluster(TRUSS, flags=["--unsafe-no-fsync", "--snapshot-catchup-entries=10"])
+    leader = cluster.leader()
+    Clients(leader).run(lambda clients: clients.fill(name, keys, 1))
+    learner = cluster.add(TRUSS, learner=True)
+    learner.flags += [f"--memory-limit={limit_mib * MIB}"]
+    learner.launch()
+    wait_for(lambda: learner.get(name + b"/000000", serializable=True), "the first snapshot")
+    learner.stop()
+    leader.restart()  # It forgets that it has just sent a snapshot.
+    for number in range(250):
+        leader.put("later", str(number))
+    peak = 0
+
+    def has_caught_up():
+        nonlocal peak
+        peak = max(peak, learner.memory("RssAnon"))
+        return "applied snapshot" in learner.log
+    learner.launch()
+    deadline = time.monotonic() + TIMEOUT
+    while not has_caught_up():
+        assert time.monotonic() < deadline, "the second snapshot was not applied"
+        time.sleep(0.005)
+    assert peak < limit_mib * MIB
+    assert learner.get("later", serializable=True)
+
+
+def test_a_large_deletion_fits_the_sizing_rule(lab):
+    async def scenario(clients):
+        await clients.fill(b"k" * 120, 300_000, 1)
+        await clients.admin.call(COMPACT, number(1, revision(await clients.admin.call(DELETE, prefix(b"k" * 120)))) + number(2, 1))
+    assert Clients(limited_member(lab, 256)).run(scenario) < 220
+
+
+def test_users_who_share_a_role_share_its_permissions(lab):
+    member = lab.member(TRUSS, "--unsafe-no-fsync")
+    member.call("auth/role/add", name="shared")
+    for index in range(500):
+        member.call("auth/role/grant", name="shared", perm={"permType": "READWRITE", "key": b"%060d" % index})
+    before = member.memory("RssAnon")
+    for index in range(200):
+        member.call("auth/user/add", name=f"user{index}", options={"no_password": True})
+        member.call("auth/user/grant", user=f"user{index}", role="shared")
+    assert member.memory("RssAnon") - before < 10 * MIB

@@ -63,10 +63,15 @@ class SnapshotStream final : public net::StreamHandler,
            port_->queued_bytes() < context_.unsent_limit(kSnapshotHighWater);
   }
 
+  bool awaits_disk() const { return context_.clock.now() < reader_->ready_at(); }
+
   void resume() {
     if (!reader_) return;
     if (remaining_ == 0 && unhashed_ == 0) return end();
-    if (may_send() && !std::exchange(awaits_turn_, true)) in_turn(&SnapshotStream::pump);
+    if (!may_send() || std::exchange(awaits_turn_, true)) return;
+    if (!awaits_disk()) return in_turn(&SnapshotStream::pump);
+    context_.bulk.post_at(reader_->ready_at(),
+                          [self = shared_from_this()] { self->in_turn(&SnapshotStream::pump); });
   }
 
   void start() {
@@ -94,7 +99,7 @@ class SnapshotStream final : public net::StreamHandler,
     awaits_turn_ = false;
     if (!reader_) return;
     std::vector<Piece> burst;
-    while (may_send()) {
+    while (may_send() && !awaits_disk()) {
       if (port_->cancelled()) return close();
       auto piece = next_piece();
       if (!piece) return finish(std::move(piece).error());

@@ -35,7 +35,9 @@ Result<std::unique_ptr<SnapshotReader>> MaintenanceRequests::open_snapshot() {
   std::promise<Result<std::unique_ptr<SnapshotReader>>> opened;
   auto future = opened.get_future();
   p_.backend.commit([this, opened = std::move(opened)]() mutable {
-    opened.set_value(FileSnapshotReader::open(p_.backend));
+    auto reader = FileSnapshotReader::open(p_.backend);
+    if (reader) (*reader)->pace({*member_.io_budget, member_.clock(), member_.env.process});
+    opened.set_value(std::move(reader));
   });
   return await(p_.backend_executor, std::move(future));
 }

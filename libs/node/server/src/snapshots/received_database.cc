@@ -7,7 +7,8 @@ namespace {
 /// that must still be read later, and whole() stores the index when the file is complete.
 class Watcher final : public snap::DbWatcher {
  public:
-  explicit Watcher(std::shared_ptr<ReceivedDatabase> received) : received_(std::move(received)) {}
+  Watcher(std::shared_ptr<ReceivedDatabase> received, std::shared_ptr<mvcc::ReceivedIndex> noted)
+      : received_(std::move(received)), noted_(std::move(noted)) {}
 
   std::vector<Range> block(std::uint64_t offset, ByteView bytes) override {
     std::vector<Range> out;
@@ -20,13 +21,13 @@ class Watcher final : public snap::DbWatcher {
 
  private:
   std::shared_ptr<ReceivedDatabase> received_;
-  std::shared_ptr<mvcc::ReceivedIndex> noted_ = std::make_shared<mvcc::ReceivedIndex>();
+  std::shared_ptr<mvcc::ReceivedIndex> noted_;
 };
 
 }  // namespace
 
 std::shared_ptr<snap::DbWatcher> ReceivedDatabase::watch() {
-  return std::make_shared<Watcher>(shared_from_this());
+  return std::make_shared<Watcher>(shared_from_this(), make_index());
 }
 
 }  // namespace truss::server

@@ -98,6 +98,7 @@ Result<std::size_t> FileSnapshotReader::read_at(std::uint64_t offset, std::span<
   into = into.first(std::min<std::uint64_t>(into.size(), size_ - offset));
   const std::shared_ptr<Image> image = transfer_->pin();
   if (!image) return transfer_aborted();
+  if (read_ahead_) read_ahead_->prepare(*image->view.readers().cached, offset + into.size(), size_);
   TRUSS_TRY(image->read(offset, into));
   const std::lock_guard lock(transfer_->mutex);
   transfer_->read_bytes += into.size();

@@ -1,8 +1,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <utility>
 
+#include "snapshots/paced_read_ahead.h"
 #include "truss/mvcc/backend.h"
 #include "truss/server/server.h"
 
@@ -19,6 +21,9 @@ class FileSnapshotReader final : public SnapshotReader {
 
   ~FileSnapshotReader() override;
 
+  /// Makes ready_at() follow the I/O budget. The image must then be read in order.
+  void pace(const PacedReadAhead& read_ahead) { read_ahead_.emplace(read_ahead); }
+
   std::uint64_t size_bytes() const override { return size_; }
   /// Of the image. Errors: kCorruption, kAborted. Thread: backend.
   Result<std::uint64_t> consistent_index();
@@ -31,8 +36,13 @@ class FileSnapshotReader final : public SnapshotReader {
   FileSnapshotReader(std::shared_ptr<Transfer> transfer, std::uint64_t size_bytes)
       : transfer_(std::move(transfer)), size_(size_bytes) {}
 
+  MonoTime ready_at(std::uint64_t offset) const override {
+    return read_ahead_ ? read_ahead_->ready_at(offset) : MonoTime();
+  }
+
   const std::shared_ptr<Transfer> transfer_;
   const std::uint64_t size_;
+  std::optional<PacedReadAhead> read_ahead_;
 };
 
 }  // namespace truss::server

@@ -8,11 +8,23 @@
 #include "truss/snap/snap_file.h"
 
 namespace truss::server {
+namespace {
+
+/// Under a hard limit, the notes get a sixth of the raft log's share, which is a sixteenth of it.
+std::shared_ptr<ReceivedDatabase> make_received_database(const ThisMember& member) {
+  const std::uint64_t log_bytes = member.config.max_log_bytes;
+  return std::make_shared<ReceivedDatabase>(
+      std::min<std::uint64_t>(mvcc::ReceivedIndex::kMostBytes, log_bytes / 6),
+      log_bytes != UINT64_MAX ? member.env.has_spare_memory : nullptr);
+}
+
+}  // namespace
 
 /// `newer_root_` and `older_root_` are the consistent indexes of the last two database commits.
 Snapshots::Snapshots(Dependencies dependencies)
     : p_(dependencies),
       member_(dependencies.member),
+      received_(make_received_database(member_)),
       newer_root_(p_.backend.committed_consistent_index()) {
   p_.backend.set_commit_listener([this](std::uint64_t consistent_index) {
     older_root_ = newer_root_;

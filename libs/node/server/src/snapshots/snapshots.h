@@ -75,7 +75,7 @@ class Snapshots {
 
   const Dependencies p_;
   ThisMember& member_;
-  const std::shared_ptr<ReceivedDatabase> received_ = std::make_shared<ReceivedDatabase>();
+  const std::shared_ptr<ReceivedDatabase> received_;
   std::atomic<std::uint64_t> older_root_{0};
   std::uint64_t newer_root_;  // the consistent index of the last commit; backend executor only
   std::mutex offered_mutex_;

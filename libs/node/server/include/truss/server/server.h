@@ -57,9 +57,10 @@ struct Environment {
   /// Whether the WAL segment that was opened as `path` has been deleted since the first call for
   /// it. It blocks, is called on the WAL's executor once the server runs, and may be null.
   std::function<bool(const std::string& path)> is_deleted{};
-  /// Whether the process has memory that no client needs, after the raft log has grown by
+  /// Whether the process has memory that no client needs, after its data has grown by
   /// `new_bytes`. Only then may the log exceed Config::max_log_bytes for a member that receives a
-  /// snapshot. It is called on the raft executor, and may be null.
+  /// snapshot, and may the old key index stay while that of a received snapshot is built. Any
+  /// thread may call it, and it may be null.
   std::function<bool(std::uint64_t new_bytes)> has_spare_memory{};
 
   recovery::Services for_recovery() const {

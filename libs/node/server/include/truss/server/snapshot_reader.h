@@ -20,11 +20,15 @@ class SnapshotReader : public cluster::SnapshotSource {
     offset_ += got;
     return got;
   }
+  /// Returns when read() should be called next, so that the disk has time for other work.
+  MonoTime ready_at() const { return ready_at(offset_); }
   /// `unsent_bytes` returns how much of the data read so far still waits for the receiver. It shows
   /// that a slow transfer advances between two reads. Any thread may call it.
   virtual void track_unsent(std::function<std::size_t()> unsent_bytes) = 0;
 
  private:
+  virtual MonoTime ready_at(std::uint64_t offset) const = 0;
+
   std::uint64_t offset_ = 0;
 };
 

@@ -1,6 +1,7 @@
 #include "consensus/replication/log_retention.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "truss/common/check.h"
@@ -120,17 +121,40 @@ void LogRetention::shed_to_hard_limit(const raft::RawNode& node, raft::Index las
   log_.shed(last, limit);
   for (const Receiver& receiver : waiting) {
     if (receiver.floor + 1 >= log_.first_index()) continue;
-    member_.logger().warn(
-        "dropped raft entries that a member needs after its snapshot, so it will need another one",
-        {{"remote-peer-id", id_text(receiver.id)},
-         {"reason",
-          std::string_view(receiver.responds
-                               ? "the writes during the transfer do not fit into the memory limit; "
-                                 "raise the limit or --snapshot-send-rate, or write less"
-                               : "the member has stopped responding")},
-         {"raft-log-bytes", bytes},
-         {"kept-bytes", log_.payload_bytes()}});
+    warn_dropped(receiver.id,
+                 receiver.responds
+                     ? "the writes during the transfer do not fit into the memory limit; raise the "
+                       "limit or --snapshot-send-rate, or write less"
+                     : "the member has stopped responding",
+                 bytes);
   }
+}
+
+void LogRetention::warn_dropped(raft::NodeId peer, std::string_view reason,
+                                std::uint64_t bytes_before) const {
+  member_.logger().warn(
+      "dropped raft entries that a member needs after its snapshot, so it will need another one",
+      {{"remote-peer-id", id_text(peer)},
+       {"reason", reason},
+       {"raft-log-bytes", bytes_before},
+       {"kept-bytes", log_.payload_bytes()}});
+}
+
+void LogRetention::warn_about_late_receivers(const raft::RawNode& node,
+                                             std::uint64_t bytes_before) {
+  if (late_.empty()) return;
+  const auto peers = node.status().peers;
+  std::erase_if(late_, [&](const Receiver& late) {
+    const auto peer =
+        std::ranges::find(peers, late.id, [](const auto& p) { return p.progress.id; });
+    if (peer == peers.end() || peer->progress.match >= snapshot_) return true;
+    if (std::max(late.floor, peer->progress.match) + 1 >= log_.first_index()) return false;
+    warn_dropped(late.id,
+                 "the member has not caught up within 30 s after the transfer; check its disk and "
+                 "its network, or write less",
+                 bytes_before);
+    return true;
+  });
 }
 
 /// Compacts the log in three steps, and never beyond `most`:
@@ -139,13 +163,21 @@ void LogRetention::shed_to_hard_limit(const raft::RawNode& node, raft::Index las
 /// 3. Entries that all members have go until the log fits max_bytes().
 void LogRetention::compact(const raft::RawNode& node, raft::Index applied) {
   const raft::Index most = log_.first_index() + kMaxEntriesPerCompaction;
-  const auto floor = sends_.floor(member_.clock().now());
+  const MonoTime now = member_.clock().now();
+  for (const raft::NodeId id : sends_.expiring(now)) {
+    std::ranges::copy_if(receivers(node), std::back_inserter(late_),
+                         [id](const Receiver& receiver) { return receiver.id == id; });
+  }
+  const std::uint64_t bytes = log_.payload_bytes();
+  const auto floor = sends_.floor(now);
   const raft::Index to = std::min({compact_to_, floor.value_or(compact_to_), most});
   if (to >= log_.first_index()) (void)log_.compact(to);
-  if (log_.payload_bytes() <= max_bytes()) return;
-  shed_to_hard_limit(node, std::min({applied, snapshot_, most}));
-  const raft::Index all = node.known_to_all().value_or(applied);
-  log_.shed(std::min({all, applied, snapshot_, floor.value_or(all), most}), max_bytes());
+  if (log_.payload_bytes() > max_bytes()) {
+    shed_to_hard_limit(node, std::min({applied, snapshot_, most}));
+    const raft::Index all = node.known_to_all().value_or(applied);
+    log_.shed(std::min({all, applied, snapshot_, floor.value_or(all), most}), max_bytes());
+  }
+  warn_about_late_receivers(node, bytes);
 }
 
 }  // namespace truss::server

@@ -43,6 +43,8 @@ class LogRetention {
   std::vector<Receiver> receivers(const raft::RawNode& node) const;
   bool has_spare_memory();
   void shed_to_hard_limit(const raft::RawNode& node, raft::Index last);
+  void warn_about_late_receivers(const raft::RawNode& node, std::uint64_t bytes_before);
+  void warn_dropped(raft::NodeId peer, std::string_view reason, std::uint64_t bytes_before) const;
   void release_before(raft::Index snapshot, const raft::ConfState& conf);
 
   const ThisMember& member_;
@@ -51,6 +53,8 @@ class LogRetention {
   raft::Index snapshot_;    ///< the index of the newest snapshot, on disk or in memory
   raft::Index compact_to_;  ///< the entries up to this one may be dropped
   bool must_drop_first_entry_;
+  /// The receivers whose entries are no longer protected, until they catch up or lose them.
+  std::vector<Receiver> late_;
   std::uint64_t checked_bytes_ = 0;  ///< the log's size at the last has_spare_memory()
 };
 

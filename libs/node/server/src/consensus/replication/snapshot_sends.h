@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "truss/common/clock.h"
 #include "truss/raft/types.h"
@@ -48,6 +49,14 @@ class SnapshotSends {
   std::optional<raft::Index> floor_of(raft::NodeId peer) const {
     const auto it = sends_.find(peer);
     return it == sends_.end() ? std::nullopt : std::optional(it->second.index);
+  }
+  /// Returns the peers whose floor_of() will end with the next floor().
+  std::vector<raft::NodeId> expiring(MonoTime now) const {
+    std::vector<raft::NodeId> peers;
+    for (const auto& [peer, send] : sends_) {
+      if (send.gone_at && *send.gone_at <= now) peers.push_back(peer);
+    }
+    return peers;
   }
   /// Entries above the index must stay; nullopt if none must.
   std::optional<raft::Index> floor(MonoTime now) {
