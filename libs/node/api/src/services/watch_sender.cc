@@ -41,10 +41,10 @@ bool lacks_previous_values(const mvcc::WatchResponse& response) {
 }  // namespace
 
 Result<bool> WatchSender::send(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
-                               DrainRound& round, bool may_send_large) {
+                               DrainRound& round, Reach reach) {
   check_unsent();
   needs_polling_ = false;
-  Result<bool> has_more = send_time_slice(queue, watches, round, may_send_large);
+  Result<bool> has_more = send_time_slice(queue, watches, round, reach);
   check_unsent();
   return has_more;
 }
@@ -64,7 +64,7 @@ void WatchSender::check_unsent() {
 }
 
 Result<bool> WatchSender::send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
-                                          DrainRound& round, bool may_send_large) {
+                                          DrainRound& round, Reach reach) {
   std::size_t cost = 0;
   for (std::size_t left = kWatchResponsesPerTimeSlice;; --left) {
     if (const std::size_t unsent = port_.queued_bytes();
@@ -77,7 +77,8 @@ Result<bool> WatchSender::send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchSt
       if (!has_response) return false;
     }
     if (left == 0 || cost >= DrainRound::kTimeSliceBytes) return true;
-    if (has_large_response() && !may_send_large) return true;
+    if (reach == Reach::kWithoutEvents && !sending_->events.empty()) return true;
+    if (reach != Reach::kLarge && has_large_response()) return true;
     TRUSS_ASSIGN(const bool is_prepared, prepare(watches));
     if (!is_prepared) return false;
     const std::size_t allocated = bytes_to_allocate();

@@ -27,9 +27,13 @@ struct WatchProgress {
 /// Encodes the queued responses of one watch stream, and passes them to its connection in order. A
 /// response can be for many watches, so sending it may take several time slices.
 ///
-/// Executor: that of the DrainRound which runs the stream's current time slice.
+/// Executor: that of the DrainRound which runs the stream's current time slice. Responses without
+/// events can be sent from any thread.
 class WatchSender {
  public:
+  /// The largest responses that a time slice may send.
+  enum class Reach : std::uint8_t { kWithoutEvents, kSmall, kLarge };
+
   /// All references must outlive this object.
   WatchSender(Context& context, StreamPort& port, bool from_gateway, WatchProgress& progress,
               WatchMemory& memory)
@@ -39,12 +43,12 @@ class WatchSender {
         progress_(progress),
         memory_(memory) {}
 
-  /// Sends the responses in `queue` for one time slice. It stops before a large response unless
-  /// `may_send_large` is set. Returns whether more can be sent right away; if the connection is
-  /// full, StreamHandler::on_writable() follows, unless needs_polling(). Errors: this member's
-  /// history is corrupt.
+  /// Sends the responses in `queue` for one time slice, and stops before one that exceeds `reach`.
+  /// Returns whether more can be sent right away; if the connection is full,
+  /// StreamHandler::on_writable() follows, unless needs_polling(). Errors: this member's history is
+  /// corrupt.
   Result<bool> send(mvcc::WatchQueue& queue, mvcc::WatchStream& watches, DrainRound& round,
-                    bool may_send_large);
+                    Reach reach);
 
   /// Whether sending the current response to its next watch is too much work for a time slice.
   bool has_large_response() const;
@@ -62,7 +66,7 @@ class WatchSender {
 
  private:
   Result<bool> send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
-                               DrainRound& round, bool may_send_large);
+                               DrainRound& round, Reach reach);
   void check_unsent();
   Result<bool> take_response(mvcc::WatchQueue& queue);
   Result<bool> prepare(mvcc::WatchStream& watches);

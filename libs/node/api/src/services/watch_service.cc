@@ -14,6 +14,7 @@
 #include "truss/mvcc/cost.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/watch.h"
+#include "truss/mvcc/watch_lock.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::api {
@@ -26,6 +27,8 @@ constexpr std::size_t kWatchRequestsPerTimeSlice = 32;
 /// A stream with this many unhandled requests or bytes is not read.
 constexpr std::size_t kMaxWaitingWatchRequests = 1024;
 constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
+/// A larger request is not handled on its connection's thread.
+constexpr std::size_t kMaxDirectRequestBytes = 4 << 10;
 /// Requests are not handled while this many acknowledgments wait, because most requests add one.
 constexpr std::size_t kMaxQueuedWatchResponses = 2 * mvcc::WatchQueue::kLimit;
 /// Kubernetes' reads wait until its watch cache has reached the store's revision, but it requests
@@ -53,7 +56,8 @@ std::string status_text(const Error& error) {
 //
 // The callbacks record what has happened in `inbox_` and queue a time slice for drain(). It runs in
 // `round_`, or in `large_round_` if the next response is large. Only one time slice is queued or
-// running at a time, and it owns the rest of the state.
+// running at a time, and it owns the rest of the state. A simple request on an idle stream gets its
+// time slice immediately, on the connection's thread.
 // Progress is reported on request, periodically for quiet watches with `progress_notify`
 // (report_progress()), and as follow-ups for Kubernetes (follow_up_progress()).
 class WatchSession final : public net::StreamHandler,
@@ -83,13 +87,18 @@ class WatchSession final : public net::StreamHandler,
   }
 
   void on_message(SharedBytes message) override {
-    notify(0, [&](Inbox& inbox) {
+    const bool is_simple = is_simple_request(message.view());
+    const bool is_idle = record(0, [&](Inbox& inbox) {
       inbox.request_bytes += message.size();
       inbox.requests.push_back(std::move(message));
       const bool is_full = inbox.requests.size() >= kMaxWaitingWatchRequests ||
                            inbox.request_bytes >= kMaxWaitingWatchBytes;
       if (is_full && !std::exchange(inbox.is_paused, true)) port_->pause_receiving(true);
     });
+    if (!is_idle) return;
+    if (!is_simple || mvcc::is_watch_lock_busy(context_.server.store()))
+      return round_.add(handle(), 0);
+    run_time_slice(round_, Reach::kWithoutEvents);
   }
   void on_writable() override {
     notify(DrainRound::kTimeSliceBytes, [](Inbox&) {});
@@ -102,22 +111,12 @@ class WatchSession final : public net::StreamHandler,
   }
 
   void drain(DrainRound& round) override {
-    read_inbox();
-    report_replay_time();
-    const bool is_large_round = &round == &large_round_;
-    const bool more_requests = !closed_ && handle_requests();
-    const bool more_progress = !closed_ && report_progress();
-    const bool more_output = !closed_ && send_responses(round, is_large_round);
-    if (!closed_) continue_replays();
-    if (!closed_) poll_if_needed();
-    if (is_large_round) std::this_thread::yield();  // lets writers run first
-    if (more_output && sender_->has_large_response())
-      return large_round_.add(handle(), sender_->response_bytes());
-    const bool has_room = !closed_ && has_capacity_for_responses();
-    end_time_slice(more_output || (has_room && (more_requests || more_progress)));
+    run_time_slice(round, &round == &large_round_ ? Reach::kLarge : Reach::kSmall);
   }
 
  private:
+  using Reach = WatchSender::Reach;
+
   struct Inbox {
     std::deque<SharedBytes> requests;
     std::size_t request_bytes = 0;
@@ -132,21 +131,52 @@ class WatchSession final : public net::StreamHandler,
     bool has_time_slice = false;  // a time slice is queued or running
   };
 
-  // Applies `change` to the inbox, and queues a time slice unless there is one. `bytes` is the size
-  // of the pending output. Thread: any.
-  template <class Change>
-  void notify(std::size_t bytes, Change change) {
-    {
-      const std::lock_guard lock(mutex_);
-      change(inbox_);
-      inbox_.woken = std::max(bytes, inbox_.woken.value_or(0));
-      if (std::exchange(inbox_.has_time_slice, true)) return;
-    }
-    round_.add(handle(), sender_->cost_of(bytes));
+  // A watch with a start revision is not simple, because its replay holds the hub's lock while it
+  // reads from the disk.
+  bool is_simple_request(ByteView message) const {
+    return !info_.from_gateway && message.size() <= kMaxDirectRequestBytes &&
+           parse<WatchRequest>(message).create_request().start_revision() == 0;
   }
 
-  void read_inbox() {
+  void run_time_slice(DrainRound& round, Reach reach) {
+    bool more_requests = read_inbox();
+    report_replay_time();
+    if (more_requests && !closed_) {
+      handle_requests();
+      // The responses are sent below, so their notifications must not cause another time slice.
+      more_requests = read_inbox();
+    }
+    const bool more_progress = !closed_ && report_progress();
+    const bool more_output = !closed_ && send_responses(round, reach);
+    if (!closed_) continue_replays();
+    if (!closed_) poll_if_needed();
+    if (reach == Reach::kLarge) std::this_thread::yield();  // lets writers run first
+    if (more_output && sender_->has_large_response())
+      return large_round_.add(handle(), sender_->response_bytes());
+    const bool has_room = !closed_ && has_capacity_for_responses();
+    end_time_slice(more_output || (has_room && (more_requests || more_progress)));
+  }
+
+  // Applies `change` to the inbox. `bytes` is the size of the pending output. Returns whether the
+  // stream had no time slice, in which case the caller must provide one. Thread: any.
+  template <class Change>
+  bool record(std::size_t bytes, Change change) {
+    const std::scoped_lock lock(mutex_);
+    change(inbox_);
+    inbox_.woken = std::max(bytes, inbox_.woken.value_or(0));
+    return !std::exchange(inbox_.has_time_slice, true);
+  }
+
+  // Like record(), but it queues the time slice.
+  template <class Change>
+  void notify(std::size_t bytes, Change change) {
+    if (record(bytes, change)) round_.add(handle(), sender_->cost_of(bytes));
+  }
+
+  // Returns whether requests are ready to be handled.
+  bool read_inbox() {
     std::unique_lock lock(mutex_);
+    const bool has_requests = !inbox_.requests.empty();
     inbox_.woken.reset();
     const bool is_done = inbox_.is_done;
     const auto identity = std::exchange(inbox_.identity, std::nullopt);
@@ -158,6 +188,7 @@ class WatchSession final : public net::StreamHandler,
     if (is_done) close();
     if (is_follow_up_due && !closed_) follow_up_progress();
     if (identity && !closed_) create(*std::exchange(identifying_, std::nullopt), *identity);
+    return has_requests && !identifying_;
   }
 
   // Charges the client for the time that its watches spent reading events from history.
@@ -181,16 +212,14 @@ class WatchSession final : public net::StreamHandler,
     return queue_->acknowledgments() < kMaxQueuedWatchResponses;
   }
 
-  // Returns whether requests may be left. Requests wait while the user of a new watch is being
-  // identified.
-  bool handle_requests() {
-    for (std::size_t left = kWatchRequestsPerTimeSlice; !identifying_; --left) {
-      if (left == 0 || !has_capacity_for_responses()) return true;
+  // Requests wait while the user of a new watch is being identified.
+  void handle_requests() {
+    for (std::size_t left = kWatchRequestsPerTimeSlice; left > 0; --left) {
+      if (identifying_ || !has_capacity_for_responses()) return;
       const std::optional<SharedBytes> message = next_request();
-      if (!message) break;
+      if (!message) return;
       take(parse<WatchRequest>(message->view()));
     }
-    return false;
   }
 
   std::optional<SharedBytes> next_request() {
@@ -208,8 +237,8 @@ class WatchSession final : public net::StreamHandler,
   // Returns whether more can be sent right away. A corrupt history ends the stream with
   // Unavailable, because clients then resume their watches elsewhere, whereas they give up a
   // canceled watch.
-  bool send_responses(DrainRound& round, bool is_large_round) {
-    const Result<bool> has_more = sender_->send(*queue_, *watches_, round, is_large_round);
+  bool send_responses(DrainRound& round, Reach reach) {
+    const Result<bool> has_more = sender_->send(*queue_, *watches_, round, reach);
     if (has_more) return *has_more;
     port_->finish({Code::kUnavailable, has_more.error().message});
     close();
