@@ -128,6 +128,18 @@ func list(prefix string, options ...etcd.OpOption) op {
 	return get(prefix, append(options, etcd.WithPrefix())...)
 }
 
+// pages lists all keys, `limit` at a time.
+func pages(limit int, options ...etcd.OpOption) (replies []any) {
+	options = append(options, etcd.WithRange(etcd.GetPrefixRangeEnd(all)), etcd.WithLimit(int64(limit)))
+	for from := all; ; {
+		reply := must(client.Get(ctx, from, options...))
+		if replies = append(replies, reply); !reply.More {
+			return replies
+		}
+		from = string(reply.Kvs[len(reply.Kvs)-1].Key) + "\x00"
+	}
+}
+
 // receive returns the events of a watch, up to the first one that satisfies `last`.
 func receive(watch etcd.WatchChan, last func(*etcd.Event) bool) (kvs []*mvccpb.KeyValue) {
 	for response := range watch {

@@ -67,16 +67,7 @@ var ops = map[string]func() op{
 	"range 1% gzip": func() op {
 		return gzipped(&pb.RangeRequest{Key: []byte(namespace(1)), RangeEnd: []byte(namespace(2))})
 	},
-	"range all in pages": repeat(func() any {
-		var pages []any
-		for from := all; ; {
-			reply := must(client.Get(ctx, from, etcd.WithRange(etcd.GetPrefixRangeEnd(all)), etcd.WithLimit(int64(max(500, *keys/50)))))
-			if pages = append(pages, reply); !reply.More {
-				return pages
-			}
-			from = string(reply.Kvs[len(reply.Kvs)-1].Key) + "\x00"
-		}
-	}),
+	"range all in pages": repeat(func() any { return pages(max(500, *keys/50)) }),
 	"range stream": repeat(func() any {
 		var chunks []any
 		for chunk := range must(client.GetStream(ctx, all, etcd.WithPrefix())) {
