@@ -1,4 +1,5 @@
 #include "backend/backend_impl.h"
+#include "truss/bolt/leaves.h"
 #include "truss/common/crc32c.h"
 
 namespace truss::mvcc {
@@ -137,11 +138,28 @@ bool left_out(cluster::CompatLevel level, ByteView bucket, ByteView key) {
   return key == schema::kStorageVersionKey && level >= cluster::CompatLevel::k36;
 }
 
-/// The keys and values of a leaf are adjacent in the file, and one long CRC is much faster than
-/// many short ones.
-class JoinedCrc {
+/// Hashes buckets, whose transaction must stay open. The keys and values of a leaf are adjacent in
+/// the file, and one long CRC is much faster than many short ones.
+class BucketHash final : public bolt::LeafReader {
  public:
-  /// The bytes must stay valid until value() is called.
+  explicit BucketHash(cluster::CompatLevel level) : level_(level) {}
+
+  Result<> add_bucket(ByteView name, const bolt::Bucket& bucket) {
+    add(name_ = name);
+    const std::array<bolt::LeafReader*, 1> readers{this};
+    return bolt::read_leaves(bucket, readers);
+  }
+  std::uint32_t value() const { return crc32c(run_, crc_); }
+
+  Result<bool> known(std::uint64_t /*id*/) override { return false; }
+  Result<> pair(const bolt::KeyValue& pair) override {
+    if (left_out(level_, name_, pair.key)) return {};
+    add(pair.key);
+    if (!pair.is_bucket) add(pair.value);
+    return {};
+  }
+
+ private:
   void add(ByteView bytes) {
     if (bytes.data() == run_.data() + run_.size()) {
       run_ = {run_.data(), run_.size() + bytes.size()};
@@ -149,11 +167,11 @@ class JoinedCrc {
       crc_ = crc32c(std::exchange(run_, bytes), crc_);
     }
   }
-  std::uint32_t value() const { return crc32c(run_, crc_); }
 
- private:
+  const cluster::CompatLevel level_;
+  ByteView name_;
   std::uint32_t crc_ = 0;
-  ByteView run_;
+  ByteView run_;  ///< follows the bytes in `crc_`
 };
 
 }  // namespace
@@ -161,23 +179,14 @@ class JoinedCrc {
 Result<std::uint32_t> Backend::hash(cluster::CompatLevel level) {
   const ScopedTime timed(impl_->clock, impl_->metrics.hashes);
   TRUSS_ASSIGN(auto view, committed());
-  JoinedCrc crc;
+  BucketHash crc(level);
   auto buckets = view.tx().cursor();
   TRUSS_ASSIGN(auto top, buckets.first());
   while (top) {
-    crc.add(top->key);
     TRUSS_ASSIGN(const auto bucket, view.tx().bucket(top->key));
     if (!bucket)
       return fail(Code::kCorruption, "top-level key is not a bucket: " + truss::quoted(top->key));
-    auto cursor = bucket->cursor();
-    TRUSS_ASSIGN(auto pair, cursor.first());
-    while (pair) {
-      if (!left_out(level, top->key, pair->key)) {
-        crc.add(pair->key);
-        crc.add(pair->value);
-      }
-      TRUSS_ASSIGN(pair, cursor.next());
-    }
+    TRUSS_TRY(crc.add_bucket(top->key, *bucket));
     TRUSS_ASSIGN(top, buckets.next());
   }
   return crc.value();
