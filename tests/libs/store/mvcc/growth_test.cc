@@ -144,6 +144,24 @@ TEST_CASE("many narrow watches read only their own records from history") {
   CHECK(f.store->watch_stats().records_replayed < 5 * events);
 }
 
+TEST_CASE("a watch whose search ended early loses nothing when other watches fill the pass") {
+  Fixture f;
+  write_in_batches(f, 10'000, [](WriteTxn& txn, auto) { txn.put("other", "", kNoLease); });
+  write_in_batches(f, 4000,
+                   [](WriteTxn& txn, auto i) { txn.put(numbered_key(i % 100), "", kNoLease); });
+  for (int i = 0; i < 900; ++i) f.put("b", "");
+  Watching w(f);
+  const std::int64_t id = w.stream->create({.key = "q/", .range_end = "q0", .start_revision = 2});
+  for (int i = 0; i < 100; ++i)
+    w.stream->create({.key = "b", .range_end = "c" + std::to_string(i), .start_revision = 2});
+  std::size_t events = 0;
+  for (int retry = 0; retry < 200; ++retry, w.stream->resume_replays()) {
+    while (const auto response = w.next())
+      events += response->watch_id == id ? response->events.size() : 0;
+  }
+  CHECK(events == 4000);
+}
+
 TEST_CASE("a replay through the index delivers each event once and in order") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);

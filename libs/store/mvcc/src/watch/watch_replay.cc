@@ -237,7 +237,7 @@ void WatchReplay::stop_at(ReplayGroup& group, std::int64_t revision) {
     --events_;
   }
   group.full = true;
-  group.next = revision;
+  group.next = std::min(group.next, revision);  // Its search may have ended earlier.
   ++full_;
 }
 
