@@ -255,10 +255,13 @@ Result<> Member::start_server() {
   const auto is_deleted = [this](const std::string& path) {
     return deletion_check.is_deleted(path);
   };
-  const auto has_spare_memory = [this](std::uint64_t new_bytes) {
-    const api::Api* const started = started_api;
-    return options.knows_spare_memory && started != nullptr && started->has_spare_memory(new_bytes);
-  };
+  std::function<bool(std::uint64_t)> has_spare_memory;
+  if (options.knows_spare_memory) {
+    has_spare_memory = [this](std::uint64_t new_bytes) {
+      const api::Api* const started = started_api;
+      return started != nullptr && started->has_spare_memory(new_bytes);
+    };
+  }
   const datadir::DataDir paths = options.server.dir();
   for (const std::string& dir : {paths.snap, paths.wal}) TRUSS_TRY(check_writable(dir));
   TRUSS_ASSIGN(server,

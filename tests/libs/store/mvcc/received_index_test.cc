@@ -5,6 +5,7 @@
 #include "truss/bolt/walk.h"
 #include "truss/common/coding.h"
 #include "truss/common/random.h"
+#include "truss/mvcc/lease_attachment.h"
 #include "truss/test_support/soak.h"
 
 /// A database whose index is built while it comes in.
@@ -267,6 +268,9 @@ TEST_CASE("the old index is freed first only if memory runs short") {
   }
   install(member, noted);
   CHECK(member.logger.contains("freeing the key index") == !has_room);
+  CHECK(lease_attachment(*member.store).has_value() == has_room);
+  member.store->set_lease_links(nullptr);
+  CHECK(lease_attachment(*member.store) == (has_room ? 0 : 2));
   CHECK(member.get({.key = "old"}).kvs.empty());
   check_same(member, leader);
 }

@@ -4,6 +4,7 @@
 #include "truss/auth/errors.h"
 #include "truss/auth/store.h"
 #include "truss/common/parse_number.h"
+#include "truss/mvcc/lease_attachment.h"
 
 namespace truss::api {
 namespace {
@@ -86,9 +87,12 @@ Result<> check_lease_keys(const Context& context, const auth::AuthInfo& by, leas
   if (!users.enabled()) return {};
   if (by.revision == 0) return Unexpected(auth::errors::user_empty());
   if (users.is_admin_permitted(by)) return {};
-  return users.are_keys_permitted(by, access, [&](ByteView from) {
+  const auto attachment = mvcc::lease_attachment(context.server.store());
+  TRUSS_TRY(users.are_keys_permitted(by, access, [&](ByteView from) {
     return context.server.lessor().first_key_from(lease, from);
-  });
+  }));
+  if (attachment && attachment == mvcc::lease_attachment(context.server.store())) return {};
+  return fail(Code::kUnavailable, "this member is installing a snapshot; try again");
 }
 
 }  // namespace

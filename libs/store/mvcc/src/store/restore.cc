@@ -9,6 +9,7 @@
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
 #include "truss/bolt/meta.h"
+#include "truss/mvcc/lease_attachment.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/revision.h"
 
@@ -207,6 +208,7 @@ Result<> Store::Impl::switch_to(ReadView records, const schema::Meta& meta, Rece
   if (lacks_room) {
     logger.info(
         "freeing the key index to make room for that of the snapshot; reads wait meanwhile");
+    link_changes |= 1;
     if (links != nullptr) links->replace_keys({});
   }
   hub->start_over([&] {
@@ -236,7 +238,13 @@ void Store::Impl::attach_restored_leases() {
                   {{"lease", static_cast<std::int64_t>(lease)}, {"key", key.view()}});
     }
   }
+  link_changes += link_changes % 2;
   replaced_indexes.clear();
+}
+
+std::optional<std::uint64_t> lease_attachment(const Store& store) {
+  const std::uint64_t changes = Store::Impl::of(store).link_changes;
+  return changes % 2 == 0 ? std::optional(changes) : std::nullopt;
 }
 
 }  // namespace truss::mvcc
