@@ -268,9 +268,10 @@ TEST_CASE("the old index is freed first only if memory runs short") {
   }
   install(member, noted);
   CHECK(member.logger.contains("freeing the key index") == !has_room);
-  CHECK(lease_attachment(*member.store).has_value() == has_room);
+  const auto read = [] { return Result<>(); };
+  CHECK_FALSE(with_lease_keys(*member.store, read));
   member.store->set_lease_links(nullptr);
-  CHECK(lease_attachment(*member.store) == (has_room ? 0 : 2));
+  CHECK(with_lease_keys(*member.store, read));
   CHECK(member.get({.key = "old"}).kvs.empty());
   check_same(member, leader);
 }

@@ -87,12 +87,11 @@ Result<> check_lease_keys(const Context& context, const auth::AuthInfo& by, leas
   if (!users.enabled()) return {};
   if (by.revision == 0) return Unexpected(auth::errors::user_empty());
   if (users.is_admin_permitted(by)) return {};
-  const auto attachment = mvcc::lease_attachment(context.server.store());
-  TRUSS_TRY(users.are_keys_permitted(by, access, [&](ByteView from) {
-    return context.server.lessor().first_key_from(lease, from);
-  }));
-  if (attachment && attachment == mvcc::lease_attachment(context.server.store())) return {};
-  return fail(Code::kUnavailable, "this member is installing a snapshot; try again");
+  return mvcc::with_lease_keys(context.server.store(), [&] {
+    return users.are_keys_permitted(by, access, [&](ByteView from) {
+      return context.server.lessor().first_key_from(lease, from);
+    });
+  });
 }
 
 }  // namespace

@@ -20,6 +20,7 @@
 #include "truss/common/coding.h"
 #include "truss/lease/lessor.h"
 #include "truss/mvcc/errors.h"
+#include "truss/mvcc/lease_attachment.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::api {
@@ -341,7 +342,9 @@ void LeaseService::time_to_live_with_many_keys(const CallInfo& info, std::int64_
   const auto add_keys = [this, header, id](const lease::LeaseInfo& times,
                                            const auth::AuthInfo& by) -> Result<SharedBytes> {
     TRUSS_TRY(may_see_lease(context_, by, lease::LeaseId{id}));
-    auto found = context_.server.lessor().time_to_live(lease::LeaseId{id}, true);
+    auto found = mvcc::with_lease_keys(context_.server.store(), [&] {
+      return context_.server.lessor().time_to_live(lease::LeaseId{id}, true);
+    });
     if (found) found->remaining_ttl = times.remaining_ttl;
     TRUSS_TRY(still_permitted(context_, by));
     return encode_time_to_live(header, id, found);

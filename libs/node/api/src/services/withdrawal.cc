@@ -6,12 +6,18 @@
 #include "calls/permit.h"
 #include "services/recipe_keys.h"
 #include "truss/auth/store.h"
+#include "truss/mvcc/lease_attachment.h"
 
 namespace truss::api {
 namespace {
 
 /// The memory of a withdrawal that waits, apart from the copies of its key.
 constexpr std::size_t kWithdrawalBytes = 2U << 10;
+
+bool is_lease_empty(server::Server& node, lease::LeaseId lease) {
+  const auto count = [&]() -> Result<std::size_t> { return node.lessor().key_count(lease); };
+  return mvcc::with_lease_keys(node.store(), count).value_or(1) == 0;
+}
 
 }  // namespace
 
@@ -142,7 +148,7 @@ void Withdrawal::enter(State state) {
     case kLookingForKey:
       return may_be_in_snapshot_ && is_user_permitted() ? look_for_key() : enter(kFinished);
     case kAwaitingQuorum:
-      if (!reserve_memory() || node.lessor().key_count(lease::LeaseId{lease_}) == 0)
+      if (!reserve_memory() || is_lease_empty(node, lease::LeaseId{lease_}))
         return enter(kFinished);
       poll_since_.reset();
       etcd_.reset();

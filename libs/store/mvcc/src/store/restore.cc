@@ -205,10 +205,10 @@ Result<> Store::Impl::switch_to(ReadView records, const schema::Meta& meta, Rece
       noted != nullptr && !restored && restored.error().code == Code::kResourceExhausted;
   if (!restored && !lacks_room) return Unexpected(std::move(restored).error());
   if (noted != nullptr) noted->impl().clear();
+  link_changes |= 1;  // The lessor will also drop its keys when it reloads the leases.
   if (lacks_room) {
     logger.info(
         "freeing the key index to make room for that of the snapshot; reads wait meanwhile");
-    link_changes |= 1;
     if (links != nullptr) links->replace_keys({});
   }
   hub->start_over([&] {

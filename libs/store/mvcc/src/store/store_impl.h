@@ -237,7 +237,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   std::atomic<bool> hash_slots{false};
 
   LeaseLinks* links = nullptr;
-  std::atomic<std::uint64_t> link_changes{0};             ///< odd while `links` lacks the keys
+  std::atomic<std::uint64_t> link_changes{0};             ///< odd while `links` may lack the keys
   std::optional<std::vector<LeasedKey>> restored_leases;  ///< kept until `links` receives them
   std::vector<KeyIndex> replaced_indexes;                 ///< `links` may still refer to their keys
   std::shared_ptr<WatchHub> hub;
