@@ -492,8 +492,8 @@ def test_a_snapshot_needs_no_room_for_two_key_indexes(lab):
     wait_for(lambda: learner.get(name + b"/000000", serializable=True), "the first snapshot")
     learner.stop()
     leader.restart()  # It forgets that it has just sent a snapshot.
-    for number in range(250):
-        leader.put("later", str(number))
+    for index in range(250):
+        leader.put("later", str(index))
     peak = 0
 
     def has_caught_up():

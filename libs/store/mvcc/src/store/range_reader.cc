@@ -207,8 +207,10 @@ Result<std::int64_t> RangeReader::collect(const RangeRequest& request, const Ran
   for (std::size_t most = std::min(plan.needed, slice_keys());;
        most = std::min(2 * most, slice_keys())) {
     if (!visit_slice(scan, most, consider)) return range.single() ? live : count(range);
-    if (scan.done && order) store_.creation_orders.keep(range, *std::move(order));
-    if (scan.done) return live;
+    if (scan.done) {
+      if (order) store_.creation_orders.keep(range, *std::move(order));
+      return live;
+    }
     unlock();
     // A large list is moved to more memory here, while writers can run.
     if (matches_.capacity() < matches_.size() + 2 * most) {
