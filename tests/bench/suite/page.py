@@ -20,9 +20,6 @@ README_FIGURES = re.compile(r"(<!-- tests/bench/report: begin -->).*?(<!-- end -
 PRODUCTION_RATIOS = {"cpu_ms_per_s": "CPU time", "wal_syncs_per_s": "WAL syncs", "write_p50_ms": "Write p50",
                      "write_p99_ms": "Write p99", "write_p999_ms": "Write p99.9", "read_p50_ms": "Read p50", "read_p99_ms": "Read p99",
                      "anonymous_mb": "Anonymous memory"}
-PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "wal_syncs_per_s": "WAL syncs/s",
-                     "db_commits_per_s": "Database commits/s", "write_p50_ms": "Write p50 (ms)", "write_p99_ms": "Write p99 (ms)",
-                     "read_p50_ms": "Read p50 (ms)", "read_p99_ms": "Read p99 (ms)", "anonymous_mb": "Anonymous memory (MB)"}
 DISK = {"device_kb_per_s": "KB/s", "flushes_per_s": "Flushes/s"}
 ENDURANCE = {"anonymous_mb": "Anonymous memory (MB)", "descriptors": "File descriptors", "threads": "Threads", "disk_mb": "Disk use (MB)"}
 RESTART = {"seconds": "Seconds", "read_mb": "MB read"}
@@ -42,7 +39,7 @@ WITHOUT_RATIO = {*INCIDENTS, "throughput_change_percent", "compacting_seconds"}
 WORSE = " **worse**"
 LARGEST_RATIO = 1000
 # The operator's page shows these scenarios, and any other in which Truss is worse than etcd.
-MAIN_SCENARIOS = {"steady-80ms", "bulk-small-disk", "leader-leases-80ms", "far-client", "narrow-link", "stalls-2s", "large-writes"}
+MAIN_SCENARIOS = {"steady-80ms", "bulk-small-disk", "leader-leases-80ms", "stalls-2s"}
 P999_SAMPLES = 1000  # With fewer requests, the p99.9 latency is merely the maximum.
 # The README's rows by section: the title, the case, the figure and its unit. Each production row also shows the range of all loads.
 SUMMARY_LOAD = "medium"
@@ -139,14 +136,6 @@ def production_ratios(results: Results) -> str:
     return table(["Load", *PRODUCTION_RATIOS.values()],
                  ([f"{case} ({load_text(results, case)})", *(ratio(load_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS)]
                   for case in results.cases if not is_overloaded(results, case, "etcd")))
-
-
-def production_values(results: Results) -> str:
-    def cell(case: str, server: str, figure: str) -> str:
-        return number(None if case == "idle" and figure.endswith("_ms") else results.median(case, server, figure))
-    return table(["Load", "Server", *PRODUCTION_VALUES.values()],
-                 ([case, SERVERS[server], *(cell(case, server, figure) for figure in PRODUCTION_VALUES)]
-                  for case in results.cases for server in servers_of(results)))
 
 
 def comparison(results: Results, figures: dict[str, str], name_cases: bool = False) -> str:
@@ -295,7 +284,6 @@ def generate() -> dict[Path, str]:
              for name in ("production", "disk", "saturation", "noisy", "million", "large-objects", "restart", "endurance", "failover")}
     production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
-              "production_values": production_values(production),
               "saturation": comparison(found["saturation"], SATURATION, name_cases=True),
               "million": comparison(found["million"], MILLION, name_cases=True),
               "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
