@@ -1,6 +1,5 @@
 """Today's programs behave as the baseline did, apart from the accepted differences. See behavior/README.md."""
 import os
-import re
 import sys
 
 import pytest
@@ -9,6 +8,7 @@ from e2e.releases.baseline import ACCEPTED, BASELINE
 from e2e.releases.behavior.record import SCENARIOS, observe
 from e2e.releases.behavior.recording import parse, recorded
 from e2e.releases.behavior.verdict import failures
+from e2e.releases.repair_corrections import CORRECTIONS, without_changed_advice
 from e2e.repair.compare_verdicts import Comparison
 from harness import BIN, SOURCE, run
 
@@ -42,26 +42,9 @@ def test_values_and_effects_match_the_previous_release(lab, previous_programs, s
     assert_none(failures(parse((lab.dir / scenario).read_text()), observe(lab, scenario, previous_programs).cases, ACCEPTED.differences))
 
 
-def without_changed_advice(value):
-    """Removes the advice on copies and on --discard-lost, which is new, and the flags that `snapctl restore` no longer needs.
-
-    It also rewords the claims about other members that fsck had not asked, and ignores the file member/lost-data that a repair writes.
-    """
-    if isinstance(value, dict):
-        return {name: without_changed_advice(field) for name, field in value.items()}
-    if isinstance(value, list):
-        return [without_changed_advice(item) for item in value
-                if not str(item).startswith("a repair is possible with a loss: ") and "member/lost-data" not in str(item)]
-    if not isinstance(value, str):
-        return value
-    text = value.removesuffix("; a copy of a running member needs --force-new-cluster once")
-    text = re.sub("no (reachable )?member has (an|offered a) ", "this member has no ", text)
-    return re.sub(r"(snapctl restore [^`]*) --bump-revision 1000000000 --mark-compacted", r"\1", text)
-
-
 @pytest.mark.long
 def test_repairs_match_the_previous_release_and_etcd_starts_on_them(lab, previous_programs):
-    comparison = Comparison(lab, previous_programs, BIN, without_rewording=without_changed_advice)
+    comparison = Comparison(lab, previous_programs, BIN, without_rewording=without_changed_advice, corrections=CORRECTIONS)
     for seed in range(50 * int(os.environ.get("TRUSS_SOAK_PERCENT", "100"))):
         comparison.compare(seed)
     print(comparison.summary())

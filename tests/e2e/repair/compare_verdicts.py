@@ -7,6 +7,7 @@ A repaired directory must be CLEAN, and etcd must start on it. The servers that 
 import argparse
 import collections
 import hashlib
+import os
 import sys
 from pathlib import Path
 
@@ -37,11 +38,12 @@ def digest(data):
 def results(programs, data, steps):
     """A repair that refuses to hide a possible loss is repeated with --discard-lost, so that its files can be compared."""
     fields = {}
+    env = {"PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}  # Otherwise the advice names the other tools by their paths.
     for step in steps:
-        result = run(programs / "walctl", step, "-o", "json", data, code=None)
+        result = run(programs / "walctl", step, "-o", "json", data, env=env, code=None)
         if step == "repair" and result.code == 5 and "the repair would give up" in result.err:
             fields["repair.neededFlag"] = True
-            result = run(programs / "walctl", step, "--discard-lost", "-o", "json", data, code=None)
+            result = run(programs / "walctl", step, "--discard-lost", "-o", "json", data, env=env, code=None)
         fields |= flatten(step, {"exit": result.code} | (result.json if result.out else {}))
     # The names of quarantined files contain the time.
     names = sorted(str(path.relative_to(data)) for path in data.rglob("*") if path.parent.name != "quarantine")
@@ -51,9 +53,11 @@ def results(programs, data, steps):
 class Comparison:
     """Compares two builds seed by seed. `counts` sums up the results, and `failures` describes each seed that differs."""
 
-    def __init__(self, lab, reference, changed, steps=("fsck", "repair"), ignored=(), without_rewording=lambda fields: fields):
+    def __init__(self, lab, reference, changed, steps=("fsck", "repair"), ignored=(), without_rewording=lambda fields: fields,
+                 corrections=()):
         self.lab, self.reference, self.changed, self.steps, self.ignored = lab, reference, changed, steps, ignored
         self.without_rewording = without_rewording  # It removes the advice that is meant to differ from both builds' results.
+        self.corrections = corrections  # Each takes both builds' results, and returns the fields that are meant to differ.
         self.originals, self.started = Originals(lab), set()
         self.counts, self.failures = collections.Counter(), []
 
@@ -69,24 +73,18 @@ class Comparison:
         if "repair.neededFlag" in new:
             self.counts["repairs that need --discard-lost"] += 1
         if "repair.neededFlag" in new.keys() - old.keys():
-            assert "lost-entries" in new["fsck.member.cases"], f"{what}: the member loses nothing, but the repair needs --discard-lost"
-        if "lost-entries" in new.get("fsck.member.cases", ()) and new["fsck.repair.kind"] != "refused":
-            changed = self._without_advice_on_peers(changed, old, new)
+            changed.append("repair.neededFlag")
+        for correction in self.corrections if changed else ():
+            if explained := set(changed) & set(correction(old, new)):
+                self.counts[f"correction {correction.__name__}"] += 1
+                changed = [name for name in changed if name not in explained]
         self.counts.update(f"changed {name}" for name in changed)
         repaired = new["repair.exit"] == 0 and new["fsck.repair.kind"] != "none"
         problems = self._check_repaired(member, new["files.contents"]) if repaired else []
-        problems += [f"{name}: {old[name]!r} -> {new.get(name)!r}" for name in changed if name.partition(".")[2] not in self.ignored]
+        problems += [f"{name}: {old.get(name)!r} -> {new.get(name)!r}" for name in changed if name.partition(".")[2] not in self.ignored]
         if problems:
             self.failures.append("\n  ".join([what, *problems]))
         return not problems
-
-    @staticmethod
-    def _without_advice_on_peers(changed, old, new):
-        """Up to 0.9.0, fsck advised the repair although the member may lack entries. Today's advice replaces it and adds lines."""
-        if not old["fsck.next"].startswith("walctl repair") or new["fsck.next"].startswith("walctl repair"):
-            return changed
-        extended = [name for name in ("fsck.why", "repair.steps") if new[name][:len(old[name])] == old[name]]
-        return [name for name in changed if name not in ("fsck.next", "fsck.action", *extended)]
 
     def _check_repaired(self, member, contents):
         """Many kinds of damage lead to the same repaired files, on which etcd starts only once."""
