@@ -23,7 +23,10 @@ Result<std::string> db_of(FileSystem& fs, const std::string& path) {
   if (!found.db.empty()) return found.db;
   TRUSS_TRY(check_access(fs, path));
   if (!found.wal.empty() || !found.snap.empty())
-    return fail(Code::kNotFound, path + ": the member's database is missing",
+    return fail(Code::kNotFound,
+                path +
+                    ": the member's database is missing; if `walctl fsck` finds no loss, start the "
+                    "member once to rebuild it",
                 suggest({"walctl", "fsck", path}));
   return fail(Code::kNotFound, path +
                                    ": not a data directory: it contains neither "

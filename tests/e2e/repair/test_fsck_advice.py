@@ -90,6 +90,9 @@ def test_the_entries_before_a_lost_one_are_kept(lab, offline):
     if offline:
         count = "(entries: 2, readable writes to keys: 1, unreadable: 1)"
         assert count in walctl("repair", "--discard-lost", "--dry-run", member.data).err
+        discarded = data.copy(lab.dir / "discarded")
+        walctl("repair", "--discard-lost", discarded.path)
+        assert "lacks" not in boltctl("salvage", discarded.path, "--to", lab.dir / "salvaged.db").err
         steps = follow(lab, fsck)
         assert [command.split()[1] for command, _ in steps] == ["repair", "reset-members"] and count in steps[0][1].err
     flags = [] if offline else re.search(r"once with (.*)\. That can keep more", fsck.out)[1].split()

@@ -5,7 +5,8 @@ import shutil
 import pytest
 
 from e2e.repair.directories import QUICK
-from harness import ETCD, TRUSS, etcd, run, snapctl, truss, walctl
+from e2e.repair.next_commands import follow, next_command
+from harness import ETCD, TRUSS, boltctl, etcd, run, snapctl, truss, walctl
 from harness.faults import SmallDisk
 from harness.plugin import EVERY_RELEASE
 from harness.polling import wait_for
@@ -136,6 +137,24 @@ def test_different_bumps_give_different_clusters_and_undo_restores_the_database(
         clusters.add(json.loads(remember(member, "--bump-revision", bump, "--mark-compacted", "-o", "json").out)["clusterId"])
         walctl("reset-members", "--undo", member.data / "member/remember.undo", member.data)
     assert len(clusters) == 2 and member.db.read_bytes() == before
+    assert (state(member.start()), member.revision()) == (keys, revision)
+
+
+def test_every_reader_of_an_interrupted_reset_names_the_undo(lab):
+    member = lab.member(TRUSS, *QUICK)
+    keys, revision = crash_with_unapplied_entries(member)
+    remember(member)
+    # These are the files of a command that was killed before it replaced the database.
+    snap, [segment] = member.db.parent, member.wal_files
+    member.db.rename(snap / "db.remembering")
+    (snap / "db.remembered.1").rename(member.db)
+    segment.rename(segment.with_name(f"{0:016x}-{2**64 - 1:016x}.wal"))
+    assert member.launch().wait() == 1 and "--undo" in member.last_line
+    assert "--undo" in boltctl("salvage", member.data, "--dry-run", code=1).output
+    refusals = [walctl(command, member.data, code=5) for command in ("repair", "survey", "fsck")]
+    refusals += [snapctl("cut", member.data, lab.dir / "cut.db", code=5), remember(member, code=5)]
+    assert all("reset-members --undo" in next_command(refusal) for refusal in refusals)
+    follow(lab, refusals[0])
     assert (state(member.start()), member.revision()) == (keys, revision)
 
 

@@ -10,6 +10,7 @@
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/common/rename_over.h"
+#include "truss/recovery/sealed_wal.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/directory.h"
@@ -28,12 +29,13 @@ std::vector<std::string> undo_command(const DataDir& dir) {
 }
 
 using raft::Index;
+using recovery::is_sealed;
+using recovery::kSealedSegment;
 
 // A log without much to come: what a start appends makes its file longer.
 constexpr std::uint64_t kSegmentBytes = 64 << 10;
 constexpr std::uint64_t kMaxUndoBytes = 16 << 20;
 constexpr wal::SegmentName kOpen{};
-constexpr wal::SegmentName kSealed{0, Index(UINT64_MAX)};
 
 std::string base_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
@@ -44,10 +46,6 @@ Result<> rename_first(FileSystem& fs, const std::string& dir, const wal::Segment
                       const wal::SegmentName& to) {
   TRUSS_TRY(fs.rename(join_path(dir, from.file_name()), join_path(dir, to.file_name())));
   return fs.sync_dir(dir);
-}
-
-bool sealed(FileSystem& fs, const std::string& dir) {
-  return exists(fs, join_path(dir, kSealed.file_name()));
 }
 
 /// Reads a log alone, which must have an identity.
@@ -149,7 +147,7 @@ struct Work : Services {
     const wal::SnapshotRecord base{plan.base, cluster::conf_state_of(cluster.members)};
     const NewLog log{undo.now, base, plan.last, plan.state, kSegmentBytes, true};
     TRUSS_ASSIGN(const tool::Unfinished unfinished_log, log.write(*this, evidence));
-    TRUSS_TRY(rename_first(fs, NewLog::path_of(dir), kOpen, kSealed));
+    TRUSS_TRY(rename_first(fs, NewLog::path_of(dir), kOpen, kSealedSegment));
     TRUSS_ASSIGN(const Evidence written, read_log(fs, NewLog::path_of(dir)));
     undo.end_crc = written.segments.back().end_crc;
     const tool::InterruptGuard steps;
@@ -162,14 +160,14 @@ struct Work : Services {
     TRUSS_TRY(save_snapshot(*this, dir, plan.base, document_of(cluster, old)));
     TRUSS_TRY(plan.bump_revision > 0 ? replace_db(kept_db)
                                      : db.commit_members(cluster.members, old.members));
-    TRUSS_TRY(rename_first(fs, dir.wal, kSealed, kOpen));
+    TRUSS_TRY(rename_first(fs, dir.wal, kSealedSegment, kOpen));
     return lines;
   }
 };
 
 /// Whether a member has written to the new WAL that `undo` describes.
 bool has_run_since(FileSystem& fs, const UndoFile& undo, const Evidence& log) {
-  return log.identity == undo.now && !sealed(fs, log.paths.wal) &&
+  return log.identity == undo.now && !is_sealed(fs, log.paths.wal) &&
          log.segments.back().end_crc != undo.end_crc;
 }
 
@@ -212,7 +210,7 @@ Unexpected missing_copy(const std::string& path) {
 Result<> restore_db(const Services& env, const DataDir& dir, const UndoFile& undo) {
   FileSystem& fs = env.fs;
   const auto seal = [&] {
-    return sealed(fs, dir.wal) ? Result<>() : rename_first(fs, dir.wal, kOpen, kSealed);
+    return is_sealed(fs, dir.wal) ? Result<>() : rename_first(fs, dir.wal, kOpen, kSealedSegment);
   };
   const bool was_replaced = !undo.kept_db.empty();
   const std::string kept = join_path(dir.snap, undo.kept_db);
@@ -237,6 +235,13 @@ Result<> remove_new_log(FileSystem& fs, const std::string& path, const wal::Iden
 }
 
 }  // namespace
+
+Result<> check_no_interrupted_reset(FileSystem& fs, const DataDir& dir) {
+  return recovery::check_not_sealed(fs, dir).transform_error([&](Error error) {
+    tool::add_suggestion(error, tool::suggest(undo_command(dir)));
+    return error;
+  });
+}
 
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement,
                                    std::uint64_t bump_revision) {

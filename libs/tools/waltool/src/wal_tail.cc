@@ -109,6 +109,13 @@ bool awaits_first_commit(FileSystem& fs, const Evidence& e) {
                                           fs);
 }
 
+/// Ignores a record that predates the last segment, as it does between a repair and the next start.
+std::optional<wal::SyncRecord> current_sync_record(FileSystem& fs, const std::string& wal_dir) {
+  const auto record = wal::read_sync_record(fs, wal_dir);
+  const auto names = segments_of(fs, wal_dir);
+  return record && names && names->back().sequence > record->end.sequence ? std::nullopt : record;
+}
+
 /// Returns a warning if the WAL has a write after `applied`, or else an empty string. Other entries
 /// are ignored, because etcd 3.4 does not store their index in the database.
 std::string warning_of_newer_writes(FileSystem& fs, const DataDir& dir, Index applied) {
@@ -170,7 +177,7 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
   member.wal = separate_wal_dir(fs, db, member.wal);
   // Truss's sync record is older than a database that another program wrote last, and may describe
   // another history. The WAL itself must then be read, as it must without that record.
-  const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
+  const auto synced = member.wal.empty() ? std::nullopt : current_sync_record(fs, member.wal);
   if (read_db(fs, db).value_or(schema::Summary()).foreign || (!member.wal.empty() && !synced))
     return member.wal.empty() ? "" : warning_of_newer_writes(fs, member, raft::Index(applied));
   if (synced && applied < synced->log.last_index.value()) {

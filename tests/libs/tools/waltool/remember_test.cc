@@ -8,6 +8,7 @@
 #include "sim_member.h"
 #include "sim_names.h"
 #include "truss/common/testing/sweep.h"
+#include "truss/tool/next.h"
 #include "truss/wal/wal.h"
 #include "truss/waltool/directory.h"
 
@@ -94,10 +95,12 @@ bool is_whole(const std::string& state) {
 
 /// "old", "new", "sealed", or what is wrong.
 std::string state_of(const Member& member, SimFileSystem& disk) {
-  // A sealed directory may lack its database for a moment.
   const auto now = waltool::Directory(disk, member_dir(disk)).read();
+  if (exists(disk, member.dir.wal + "/0000000000000000-ffffffffffffffff.wal")) {
+    const bool advises_undo = !now && tool::next_after(now.error()).contains("--undo");
+    return advises_undo ? "sealed" : "sealed, but a reader does not advise the undo";
+  }
   if (!now || !now->identity) return "unreadable";
-  if (exists(disk, member.dir.wal + "/0000000000000000-ffffffffffffffff.wal")) return "sealed";
   const Ids ids = db_members(disk, member.dir);
   if (now->identity->cluster_id == kOldCluster) {
     if (ids != Ids{kOldMember}) return "old log, other members in the db";

@@ -31,7 +31,7 @@ class Directory {
 
   /// Extends evidence() to `depth`, and returns a copy of it.
   /// *Errors:* kNotFound without segments; kUnavailable if a running member has disturbed every
-  /// attempt; I/O.
+  /// attempt; kFailedPrecondition after an interrupted `walctl reset-members`; I/O.
   Result<Evidence> read(Depth depth, const Progress& progress);
   Result<Evidence> read(Depth depth = Depth::kFiles) { return read(depth, {}); }
 
