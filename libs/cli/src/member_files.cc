@@ -1,6 +1,7 @@
 #include "truss/tool/member_files.h"
 
 #include "truss/common/rename_over.h"
+#include "truss/datadir/sealed_wal.h"
 #include "truss/tool/next.h"
 
 namespace truss::tool {
@@ -14,12 +15,33 @@ Result<> check_access(FileSystem& fs, const std::string& path) {
               info.error().sys_errno);
 }
 
+std::vector<std::string> undo_reset_command(const datadir::DataDir& dir) {
+  std::vector<std::string> out = {"walctl", "reset-members", "--undo", dir.remember_undo(),
+                                  dir.member};
+  if (dir.has_separate_wal()) out.insert(out.end(), {"--wal-dir", dir.wal});
+  return out;
+}
+
+Result<> check_no_interrupted_reset(FileSystem& fs, const datadir::DataDir& dir) {
+  if (!datadir::is_sealed(fs, dir.wal)) return {};
+  Error error = datadir::interrupted_reset(dir);
+  add_suggestion(error, suggest(undo_reset_command(dir)));
+  return Unexpected(std::move(error));
+}
+
 Result<std::string> db_of(FileSystem& fs, const std::string& path) {
   if (!exists(fs, path))
     TRUSS_TRY(recover_replacements(fs, parent_path(path), ReplacedFiles::kKeep));
   TRUSS_ASSIGN(const FileInfo info, fs.stat(path));
-  if (!info.directory) return path;
   const datadir::DataDir found = datadir::find(fs, path);
+  const bool of_member = info.directory ? !found.snap.empty() : found.db == path;
+  if (of_member && exists(fs, found.remember_undo())) {
+    TRUSS_TRY(check_no_interrupted_reset(fs, found));
+    // A WAL in another directory cannot be seen, but the new database is still waiting.
+    if (found.db.empty() && exists(fs, new_db_path(found)))
+      return Unexpected(datadir::interrupted_reset(found));
+  }
+  if (!info.directory) return path;
   if (!found.db.empty()) return found.db;
   TRUSS_TRY(check_access(fs, path));
   if (!found.wal.empty() || !found.snap.empty())

@@ -23,7 +23,6 @@ truss_library(recovery
     src/record_sources.cc
     src/recovery.cc
     src/peer_rpc_service.cc
-    src/sealed_wal.cc
     src/settings.cc
     src/snap_files.cc
     src/source_check.cc

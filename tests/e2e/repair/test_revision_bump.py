@@ -150,9 +150,11 @@ def test_every_reader_of_an_interrupted_reset_names_the_undo(lab):
     (snap / "db.remembered.1").rename(member.db)
     segment.rename(segment.with_name(f"{0:016x}-{2**64 - 1:016x}.wal"))
     assert member.launch().wait() == 1 and "--undo" in member.last_line
-    assert "--undo" in boltctl("salvage", member.data, "--dry-run", code=1).output
     refusals = [walctl(command, member.data, code=5) for command in ("repair", "survey", "fsck")]
-    refusals += [snapctl("cut", member.data, lab.dir / "cut.db", code=5), remember(member, code=5)]
+    refusals.append(remember(member, code=5))
+    for source in member.data, member.db:
+        refusals += [boltctl(command, source, "--to", lab.dir / "new.db", code=5) for command in ("salvage", "compact")]
+        refusals += [snapctl("cut", source, lab.dir / "new.db", code=5), snapctl("status", source, code=5)]
     assert all("reset-members --undo" in next_command(refusal) for refusal in refusals)
     follow(lab, refusals[0])
     assert (state(member.start()), member.revision()) == (keys, revision)

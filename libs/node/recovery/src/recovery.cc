@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "renamed_files.h"
+#include "truss/datadir/sealed_wal.h"
 #include "truss/recovery/commit_proof.h"
 #include "truss/recovery/inspection.h"
-#include "truss/recovery/sealed_wal.h"
 
 namespace truss::recovery {
 namespace {
@@ -264,7 +264,8 @@ bool has_next_segment(FileSystem& files, const std::string& wal_dir) {
 
 Result<> recover_and_start(const Settings& config, const Services& env, PeerRpcService& peer_rpc,
                            const StartSteps& steps) {
-  TRUSS_TRY(check_not_sealed(env.files, config.dir()));
+  if (datadir::is_sealed(env.files, config.dir().wal))
+    return Unexpected(datadir::interrupted_reset(config.dir()));
   const bool was_left_open = has_next_segment(env.files, config.dir().wal);
   TRUSS_TRY(Recovery(config, env, peer_rpc, steps).run({}));
   // Only a successful start shows that no running member owns the file.

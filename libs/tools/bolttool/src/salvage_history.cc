@@ -5,6 +5,7 @@
 #include "truss/recovery/database_end.h"
 #include "truss/schema/key_value.h"
 #include "truss/snap/image.h"
+#include "truss/tool/member_files.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/wal_tail.h"
 
@@ -149,6 +150,7 @@ Result<> replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageL
           "the member's WAL, which may hold newer writes, was not found (see --wal-dir)";
     return {};
   }
+  if (exists(fs, where->remember_undo())) TRUSS_TRY(tool::check_no_interrupted_reset(fs, *where));
   using enum waltool::RefillTarget;
   auto refilled =
       waltool::refill(fs, *where, files.result, files.in_place ? kSameMember : kNewCluster, losses);

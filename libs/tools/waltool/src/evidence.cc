@@ -9,11 +9,11 @@
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/tool/file_kind.h"
+#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
 #include "truss/waltool/directory.h"
-#include "truss/waltool/remember.h"
 
 // Implements gather(). It reads the `.snap` files and the database, scans the WAL, and adds what
 // the sync record proves, which is a file that says how far the WAL was synced. A database is
@@ -272,7 +272,7 @@ Result<Evidence> Directory::gather_without_wal() const {
 
 Result<Evidence> Directory::gather(const Progress& progress) const {
   constexpr int kReadings = 8;
-  if (!paths_.snap.empty()) TRUSS_TRY(check_no_interrupted_reset(*fs_, paths_));
+  if (!paths_.snap.empty()) TRUSS_TRY(tool::check_no_interrupted_reset(*fs_, paths_));
   for (int i = 0; i < kReadings; ++i) {
     // The order matters for a running member: its WAL is ahead of its database, and its database is
     // ahead of its `.snap` files. Reading the WAL last preserves that relation.

@@ -10,8 +10,9 @@
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/common/rename_over.h"
-#include "truss/recovery/sealed_wal.h"
+#include "truss/datadir/sealed_wal.h"
 #include "truss/snap/snap_file.h"
+#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/output_path.h"
@@ -21,30 +22,22 @@
 namespace truss::waltool {
 namespace {
 
-std::vector<std::string> undo_command(const DataDir& dir) {
-  std::vector<std::string> out = {"walctl", "reset-members", "--undo", dir.remember_undo(),
-                                  dir.member};
-  if (dir.has_separate_wal()) out.insert(out.end(), {"--wal-dir", dir.wal});
-  return out;
-}
-
+using datadir::is_sealed;
+using datadir::kSealedSegment;
 using raft::Index;
-using recovery::is_sealed;
-using recovery::kSealedSegment;
 
 // A log without much to come: what a start appends makes its file longer.
 constexpr std::uint64_t kSegmentBytes = 64 << 10;
 constexpr std::uint64_t kMaxUndoBytes = 16 << 20;
-constexpr wal::SegmentName kOpen{};
+constexpr const char* kOpen = "0000000000000000-0000000000000000.wal";
 
 std::string base_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
 std::string hex_id(std::uint64_t id) { return schema::member_key(id); }
 
 /// `dir`'s first segment trades its name for one that no start opens, or back.
-Result<> rename_first(FileSystem& fs, const std::string& dir, const wal::SegmentName& from,
-                      const wal::SegmentName& to) {
-  TRUSS_TRY(fs.rename(join_path(dir, from.file_name()), join_path(dir, to.file_name())));
+Result<> rename_first(FileSystem& fs, const std::string& dir, const char* from, const char* to) {
+  TRUSS_TRY(fs.rename(join_path(dir, from), join_path(dir, to)));
   return fs.sync_dir(dir);
 }
 
@@ -72,9 +65,6 @@ std::string snap_path(const DataDir& dir, raft::SnapshotMark mark) {
   return join_path(dir.snap, snap::snap_file_name(mark));
 }
 std::string aside(const std::string& path) { return path + ".remembered"; }
-
-/// The copy of the database that gets the revision bump.
-std::string new_db_path(const DataDir& dir) { return join_path(dir.snap, "db.remembering"); }
 
 Result<> remove_new_db(FileSystem& fs, const DataDir& dir) {
   return exists(fs, new_db_path(dir)) ? fs.remove(new_db_path(dir)) : Result<>();
@@ -186,7 +176,7 @@ Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
       path +
           " was left by an earlier `walctl reset-members`: undo that run with --undo, or move "
           "the file away",
-      tool::suggest(undo_command(dir)));
+      tool::suggest(tool::undo_reset_command(dir)));
 }
 
 /// The `.snap` files as before.
@@ -235,13 +225,6 @@ Result<> remove_new_log(FileSystem& fs, const std::string& path, const wal::Iden
 }
 
 }  // namespace
-
-Result<> check_no_interrupted_reset(FileSystem& fs, const DataDir& dir) {
-  return recovery::check_not_sealed(fs, dir).transform_error([&](Error error) {
-    tool::add_suggestion(error, tool::suggest(undo_command(dir)));
-    return error;
-  });
-}
 
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement,
                                    std::uint64_t bump_revision) {
@@ -371,7 +354,7 @@ Result<std::vector<std::string>> remember(const Services& env, const Evidence& e
   auto steps = remember_steps(evidence, plan, cluster);
   steps.insert(steps.end(), results->begin(), results->end());
   steps.push_back("to undo this before a member starts, run: " +
-                  tool::command_line(undo_command(dir)));
+                  tool::command_line(tool::undo_reset_command(dir)));
   return steps;
 }
 

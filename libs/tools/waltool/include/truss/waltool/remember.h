@@ -11,7 +11,7 @@
 /// The log is put aside for a new one that begins with a snapshot of what the db has applied, goes
 /// on with the entries behind it, and belongs to the new cluster; the db gets the new members. A
 /// start sees the old directory, the new one, or is refused: while the pieces change, the new log
-/// is sealed (truss/recovery/sealed_wal.h).
+/// is sealed (truss/datadir/sealed_wal.h).
 namespace truss::waltool {
 
 /// The cluster that a directory is to belong to.
@@ -32,9 +32,6 @@ struct RememberPlan {
   /// revision, and replaces the database. `base` is then the last entry.
   std::uint64_t bump_revision = 0;
 };
-
-/// Fails with kFailedPrecondition, and suggests the undo command, if the WAL is sealed.
-Result<> check_no_interrupted_reset(FileSystem& fs, const DataDir& dir);
 
 /// *Errors:* kFailedPrecondition if the verdict allows no repair, without a db, or if the db has
 /// applied nothing or is to be replaced by one that was received.
