@@ -19,6 +19,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/file_system.h"
 #include "truss/common/join.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/schema/history.h"
 #include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
@@ -252,11 +253,12 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
       TRUSS_ASSIGN(salvaged.report, salvage(image, result.file(), result.path(), options));
       if (image.moved_on()) return Unexpected(moved_on(path));
     }
+    const std::string owned = datadir::owner_of_database(session.files, path).db;
     // lend() lets salvage_history() open and lock the temporary file by its path.
     TRUSS_TRY(result.lend([&](const std::string& made) {
       return salvage_history(
           session.temporaries,
-          {db_path(session.files, path), arguments.wal_dir, made, arguments.out.in_place,
+          {owned.empty() ? path : owned, arguments.wal_dir, made, arguments.out.in_place,
            session.files.stat(arguments.file).value_or(FileInfo()).directory},
           salvaged);
     }));

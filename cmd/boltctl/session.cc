@@ -2,6 +2,7 @@
 
 #include "truss/bolt/format.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/recovery/database_end.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/readable.h"
@@ -14,7 +15,7 @@
 namespace truss::boltctl {
 
 std::string newer_entries(FileSystem& fs, const Image& image) {
-  if (image.live() || datadir::find(fs, image.path()).db.empty()) return {};
+  if (image.live() || datadir::owner_of_database(fs, image.path()).db.empty()) return {};
   const auto meta = schema::read_meta(image.tx());
   if (!meta || !is_db_of_etcd(image)) return {};
   return waltool::warning_of_newer_entries(fs, image.path(), meta->consistent_index);

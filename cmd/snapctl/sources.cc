@@ -143,7 +143,7 @@ Result<> check_unchanged(const Session& session, const snaptool::DbFile& file) {
 }
 
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
-  if (datadir::find(session.files, path).db.empty()) return;
+  if (!snaptool::is_members_own(session.files, path)) return;
   auto file = snaptool::DbFile::open(session.files, path, snaptool::DbFile::Lock::kNone);
   if (!file) return;
   const auto meta = schema::read_meta(file->tx());

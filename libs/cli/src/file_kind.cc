@@ -8,6 +8,7 @@
 #include "truss/common/coding.h"
 #include "truss/common/zeros.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/piped_input.h"
@@ -198,8 +199,8 @@ std::optional<OtherFile> recognize_file(FileSystem& fs, const std::string& path)
   if (auto shifted = by_leading_bytes(head, path)) return shifted;
   auto other = by_contents(**file, head, path);
   // If the file is a member's database, the member's WAL may still contain the keys.
-  const datadir::DataDir member = datadir::find(fs, path);
-  if (other && member.db == path && !member.wal.empty())
+  const datadir::DataDir member = datadir::owner_of_database(fs, path);
+  if (other && !member.wal.empty())
     other->next = command_line({"walctl", "fsck", parent_path(member.wal)});
   return other;
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "truss/datadir/data_dir.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/tool/lock_holder.h"
 
 // Lets tools read a file without keeping a member from starting. A request for a shared lock takes
@@ -28,8 +29,8 @@ bool has_record_lock(const std::string& path) {
 /// of a member in another container or on another NFS client, but the kernel still responds to
 /// queries about the lock on the member's WAL.
 bool has_hidden_member(FileSystem& fs, const std::string& db) {
-  const datadir::DataDir dir = datadir::find(fs, db);
-  if (dir.db != db || dir.wal.empty()) return false;
+  const datadir::DataDir dir = datadir::owner_of_database(fs, db);
+  if (dir.wal.empty()) return false;
   auto names = fs.list(dir.wal).value_or(std::vector<std::string>());
   std::erase_if(names, [](const std::string& name) { return !name.ends_with(".wal"); });
   if (names.empty()) return false;

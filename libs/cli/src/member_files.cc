@@ -1,6 +1,7 @@
 #include "truss/tool/member_files.h"
 
 #include "truss/common/rename_over.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/datadir/sealed_wal.h"
 #include "truss/tool/next.h"
 
@@ -33,9 +34,9 @@ Result<std::string> db_of(FileSystem& fs, const std::string& path) {
   if (!exists(fs, path))
     TRUSS_TRY(recover_replacements(fs, parent_path(path), ReplacedFiles::kKeep));
   TRUSS_ASSIGN(const FileInfo info, fs.stat(path));
-  const datadir::DataDir found = datadir::find(fs, path);
-  const bool of_member = info.directory ? !found.snap.empty() : found.db == path;
-  if (of_member && exists(fs, found.remember_undo())) {
+  const datadir::DataDir found =
+      info.directory ? datadir::find(fs, path) : datadir::owner_of_database(fs, path);
+  if (!found.snap.empty() && exists(fs, found.remember_undo())) {
     TRUSS_TRY(check_no_interrupted_reset(fs, found));
     // A WAL in another directory cannot be seen, but the new database is still waiting.
     if (found.db.empty() && exists(fs, new_db_path(found)))

@@ -50,6 +50,19 @@ def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     assert "last acknowledged writes" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1).err
 
 
+def test_every_spelling_of_the_database_belongs_to_its_member(lab):
+    member, _ = killed_member(lab)
+    snap = member.db.parent
+    (lab.dir / "link").symlink_to(member.db)
+    shutil.copy(member.db, snap / "copy")
+    for cwd, path in (snap, "db"), (snap.parent, "snap/db"), (lab.dir, f"{snap}/./db"), (lab.dir, "link"):
+        assert "the database lacks the last" in snapctl("cut", path, lab.unique_path("cut"), cwd=cwd).err, path
+        assert "the database lacks the last" in boltctl("compact", path, "--to", lab.unique_path("compacted"), cwd=cwd).err, path
+        boltctl("salvage", path, "--to", salvaged := lab.unique_path("salvaged"), cwd=cwd)
+        assert "third" in snapctl("get", salvaged, "third").out, path
+    assert boltctl("keys", "copy", "key", cwd=snap).err == ""
+
+
 def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
     member, _ = killed_member(lab)
     check_tools_warn(lab, member, member.db, "the database lacks the last")

@@ -152,7 +152,7 @@ def test_every_reader_of_an_interrupted_reset_names_the_undo(lab):
     assert member.launch().wait() == 1 and "--undo" in member.last_line
     refusals = [walctl(command, member.data, code=5) for command in ("repair", "survey", "fsck")]
     refusals.append(remember(member, code=5))
-    for source in member.data, member.db:
+    for source in member.data, member.db, f"{snap}/./db":
         refusals += [boltctl(command, source, "--to", lab.dir / "new.db", code=5) for command in ("salvage", "compact")]
         refusals += [snapctl("cut", source, lab.dir / "new.db", code=5), snapctl("status", source, code=5)]
     assert all("reset-members --undo" in next_command(refusal) for refusal in refusals)

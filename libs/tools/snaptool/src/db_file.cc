@@ -5,6 +5,7 @@
 #include "revision_of.h"
 #include "truss/bolt/inspection.h"
 #include "truss/bolt/meta_pages.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/recovery/database_end.h"
 #include "truss/schema/buckets.h"
 #include "truss/snap/image.h"
@@ -55,7 +56,7 @@ Result<std::string> db_path_of(FileSystem& fs, const std::string& path) {
 
 bool is_members_own(FileSystem& fs, const std::string& path) {
   const auto db = tool::db_of(fs, path);
-  return db && datadir::find(fs, path).db == *db;
+  return db && !datadir::owner_of_database(fs, *db).db.empty();
 }
 
 Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) {

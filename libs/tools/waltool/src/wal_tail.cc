@@ -4,6 +4,7 @@
 
 #include "number.h"
 #include "truss/cluster/member_json.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
 #include "truss/waltool/known_members.h"
@@ -172,9 +173,9 @@ Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::st
 }
 
 std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied) {
-  datadir::DataDir member = datadir::find(fs, db);
-  if (member.db != db) return {};
-  member.wal = separate_wal_dir(fs, db, member.wal);
+  datadir::DataDir member = datadir::owner_of_database(fs, db);
+  if (member.db.empty()) return {};
+  member.wal = separate_wal_dir(fs, member.db, member.wal);
   // Truss's sync record is older than a database that another program wrote last, and may describe
   // another history. The WAL itself must then be read, as it must without that record.
   const auto synced = member.wal.empty() ? std::nullopt : current_sync_record(fs, member.wal);
