@@ -8,6 +8,7 @@
 
 #include "truss/bolt/meta_pages.h"
 #include "truss/common/own_files.h"
+#include "truss/datadir/database_owner.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
@@ -142,6 +143,15 @@ Replacement::KeepOwner where_allowed(const Replacement::KeepOwner& keep_owner) {
   };
 }
 
+/// Returns the file to read. Replacing a link to a member's database would not change that
+/// database.
+Result<std::string> source_path(Session& session, const std::string& source,
+                                const OutputFile& out) {
+  TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
+  const std::string owned = out.in_place ? datadir::owner_of_database(session.files, path).db : "";
+  return owned.empty() ? path : owned;
+}
+
 }  // namespace
 
 void OutputFile::add_to(tool::Command& command) {
@@ -160,7 +170,7 @@ void OutputFile::add_to(tool::Command& command) {
 
 Result<Written> write_output(Session& session, tool::Console& console, const std::string& source,
                              const OutputFile& out, const Write& write) {
-  TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
+  TRUSS_ASSIGN(const std::string path, source_path(session, source, out));
   TRUSS_ASSIGN(Written written, result_name(session, path, out).transform([](std::string name) {
     return Written{std::move(name), {}};
   }));
@@ -179,7 +189,7 @@ Result<Written> write_output(Session& session, tool::Console& console, const std
 
 Result<> check_destination(Session& session, const std::string& source, const OutputFile& out) {
   if (!out.in_place && out.to.empty()) return {};
-  TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
+  TRUSS_ASSIGN(const std::string path, source_path(session, source, out));
   TRUSS_ASSIGN(const std::string target, result_name(session, path, out));
   if (out.in_place && !tool::held_by(path).empty()) return in_use(path);
   TRUSS_TRY(session.files.stat(parent_path(target)));
@@ -207,7 +217,7 @@ Result<> check_copy_is_current(Session& session, tool::Console& console, const s
 Result<Replacement> write_scratch(Session& session, tool::Console& console,
                                   const std::string& source, const OutputFile& out,
                                   const Write& write) {
-  TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
+  TRUSS_ASSIGN(const std::string path, source_path(session, source, out));
   TRUSS_TRY(check_destination(session, source, out));
   TRUSS_ASSIGN(const auto source_file, lock_source(session, console, path, false));
   const std::string target = out.to.empty() ? tool::beside(path, "") : out.to;

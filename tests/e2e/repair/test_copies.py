@@ -50,17 +50,24 @@ def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     assert "last acknowledged writes" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1).err
 
 
-def test_every_spelling_of_the_database_belongs_to_its_member(lab):
+@pytest.mark.parametrize("moved", [False, True], ids=["plain", "snap-is-a-link"])
+def test_every_spelling_of_the_database_belongs_to_its_member(lab, moved):
     member, _ = killed_member(lab)
     snap = member.db.parent
+    if moved:
+        snap.symlink_to(snap.rename(lab.dir / "volume"))
     (lab.dir / "link").symlink_to(member.db)
+    (lab.dir / "directory").symlink_to(snap)
     shutil.copy(member.db, snap / "copy")
-    for cwd, path in (snap, "db"), (snap.parent, "snap/db"), (lab.dir, f"{snap}/./db"), (lab.dir, "link"):
+    spellings = [(snap.parent, "snap/db"), (lab.dir, f"{snap}/./db"), (lab.dir, "link"), (lab.dir, "directory/db")]
+    for cwd, path in spellings if moved else [(snap, "db"), *spellings]:  # Nothing in the other volume names the member.
         assert "the database lacks the last" in snapctl("cut", path, lab.unique_path("cut"), cwd=cwd).err, path
         assert "the database lacks the last" in boltctl("compact", path, "--to", lab.unique_path("compacted"), cwd=cwd).err, path
         boltctl("salvage", path, "--to", salvaged := lab.unique_path("salvaged"), cwd=cwd)
         assert "third" in snapctl("get", salvaged, "third").out, path
     assert boltctl("keys", "copy", "key", cwd=snap).err == ""
+    boltctl("compact", lab.dir / "link", "--in-place")
+    assert (lab.dir / "link").is_symlink() and (snap / "db.original").exists()
 
 
 def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
