@@ -182,7 +182,8 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir,
   std::vector<const history::Record*> unmatched;
   ValueCheck out{.unchecked_through = std::min(past.revision, logged_from - 1)};
   std::int64_t last_equal = 0;
-  for (const history::Record& record : past.records) {
+  for (const std::uint32_t n : past.records_by_key.all()) {
+    const history::Record& record = past.records[n];
     if (record.tombstone) continue;
     const bool logged = record.revision >= logged_from;
     const auto kept = [&] { return past.keeping.contains(record.key); };
@@ -191,12 +192,13 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir,
     // unless a put with `ignore_value` may have repeated the value (`kept`).
     if (!puts.empty() && (!logged || unused.use(puts) || kept())) {
       ++out.equal;
-      last_equal = record.revision;
+      last_equal = std::max(last_equal, record.revision);
     } else if (logged) {
-      out.unchecked_through = record.revision;
+      out.unchecked_through = std::max(out.unchecked_through, record.revision);
       if (!kept() || past.complete) unmatched.push_back(&record);
     }
   }
+  std::ranges::sort(unmatched);
   out.unchecked = past.values - out.equal;
   out.has_last_write = !past.requests.empty() && unused.is_used(past.requests.back());
   if (past.complete && out.unchecked == 0) {

@@ -124,7 +124,9 @@ struct History {
 
   std::span<const Record> records_of(std::int64_t at) const;
   RecordFields fields_of(const Record& record) const;
-  /// Returns the positions in `steps` of the puts that have the key and the value of `record`.
+  /// Returns the positions in `steps` of the puts that have the key and the value of `record`. For
+  /// all records, call it in the order of `records_by_key`, so that a key's steps stay in the
+  /// cache.
   KeyGroups::Positions puts_of(const Record& record) const;
   /// Returns the put that `key` had at the revision `at`, or null. `at` is at least `floor`.
   const Record* live(KeyId key, std::int64_t at) const;

@@ -120,6 +120,8 @@ class KeyGroups {
   Positions operator[](KeyId key) const {
     return {positions_.data() + begins_[key], positions_.data() + begins_[key + 1]};
   }
+  /// Returns the positions of one key after another.
+  Positions all() const { return positions_; }
   /// Orders the positions of each key by the result of `projection`.
   void sort(const auto& projection) {
     for (std::size_t key = 0; key + 1 < begins_.size(); ++key) {

@@ -220,27 +220,29 @@ NewestMatch match_newest(const History& past, Requests requests, bool any_end) {
 }
 
 std::vector<Link> unique_links(const History& past) {
-  const auto only_put = [&](const Record& record) -> std::optional<std::uint32_t> {
-    if (record.tombstone) return std::nullopt;
+  constexpr std::uint32_t kNoPut = UINT32_MAX;
+  const auto only_put = [&](const Record& record) {
+    if (record.tombstone) return kNoPut;
     const KeyGroups::Positions puts = past.puts_of(record);
     const auto lease_of = [&](std::uint32_t n) { return past.steps[n].number; };
     const std::int64_t lease = past.fields_of(record).lease;
     const auto put = std::ranges::lower_bound(puts, lease, {}, lease_of);
-    if (std::ranges::upper_bound(puts, lease, {}, lease_of) - put != 1) return std::nullopt;
-    return *put;
+    return std::ranges::upper_bound(puts, lease, {}, lease_of) - put == 1 ? *put : kNoPut;
   };
   // If a put has two records, one of them predates the WAL.
   std::vector<bool> once(past.steps.size()), twice(past.steps.size());
-  for (const Record& record : past.records)
-    if (const auto put = only_put(record)) (once[*put] ? twice : once)[*put] = true;
+  std::vector<std::uint32_t> puts(past.records.size());
+  for (const std::uint32_t n : past.records_by_key.all()) {
+    const std::uint32_t put = puts[n] = only_put(past.records[n]);
+    if (put != kNoPut) (once[put] ? twice : once)[put] = true;
+  }
   std::vector<Link> out;
-  for (auto record = past.records.rbegin(); record != past.records.rend(); ++record) {
-    const auto put = only_put(*record);
-    if (!put || twice[*put]) continue;
+  for (std::size_t n = puts.size(); n-- > 0;) {
+    if (puts[n] == kNoPut || twice[puts[n]]) continue;
     const auto later =
-        std::ranges::upper_bound(past.requests, &past.steps[*put], {}, &Request::first_step);
+        std::ranges::upper_bound(past.requests, &past.steps[puts[n]], {}, &Request::first_step);
     const raft::Index index = (later - 1)->index;
-    if (out.empty() || index < out.back().index) out.push_back({index, record->revision});
+    if (out.empty() || index < out.back().index) out.push_back({index, past.records[n].revision});
   }
   return out;
 }
