@@ -133,6 +133,7 @@ class Node:
             if self.process:
                 self._reader.join()
                 self.process.child.stdin.close()
+                self.process.wait()  # A process closes its output shortly before it has exited.
                 self.process.launch(**pipes)
             else:
                 self.process = cluster.lab.spawn(PROGRAM, cluster.state, self.dir, f"127.0.0.1:{self.port}", cluster.election_ms,
