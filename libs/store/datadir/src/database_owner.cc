@@ -1,7 +1,7 @@
 #include "truss/datadir/database_owner.h"
 
 #include <filesystem>
-#include <vector>
+#include <optional>
 
 #include "truss/common/host_paths.h"
 
@@ -10,32 +10,33 @@ namespace {
 
 using Path = std::filesystem::path;
 
-/// Returns `path` and the paths to which it leads. The links of the file and of its directory are
-/// followed one at a time, because a member's `db` or `snap` may be a link to another volume.
-std::vector<Path> paths_behind(const Path& path) {
-  constexpr std::size_t kMaxPaths = 8;
-  std::vector<Path> out = {path, path.lexically_normal()};
-  std::error_code error;
-  while (out.size() < kMaxPaths) {
-    const Path at = out.back();
-    const Path link = std::filesystem::is_symlink(at, error) ? at : at.parent_path();
-    const Path target = link.parent_path() / std::filesystem::read_symlink(link, error);
-    if (error) break;
-    out.push_back((link == at ? target : target / at.filename()).lexically_normal());
+/// Replaces the first symbolic link in `path` with its target. Returns nullopt if there is none.
+std::optional<Path> follow_first_link(const Path& path) {
+  Path out;
+  bool followed = false;
+  for (const Path& part : path) {
+    std::error_code error;
+    const Path target = followed ? Path() : std::filesystem::read_symlink(out / part, error);
+    followed |= !target.empty();
+    out /= target.empty() ? part : target;
   }
-  out.push_back(std::filesystem::canonical(path, error));
-  return out;
+  return followed ? std::optional(out) : std::nullopt;
 }
 
 }  // namespace
 
 DataDir owner_of_database(FileSystem& fs, const std::string& path) {
+  constexpr int kMaxLinks = 40;  // Linux follows no more than these in one path.
   if (DataDir owner = find(fs, path); owner.db == path) return owner;
   if (!uses_host_paths(fs)) return {};
+  // A member's `db` or `snap` may be a link to another volume, so each step can name the member.
+  std::optional<Path> at = path;
   std::error_code error;
-  for (const Path& other : paths_behind(path)) {
-    if (DataDir owner = find(fs, other); std::filesystem::equivalent(owner.db, path, error))
-      return owner;
+  for (int links = 0; at && links <= kMaxLinks; ++links, at = follow_first_link(*at)) {
+    for (const Path& spelling : {*at, std::filesystem::absolute(*at, error)}) {
+      DataDir owner = find(fs, spelling.lexically_normal());
+      if (std::filesystem::equivalent(owner.db, path, error)) return owner;
+    }
   }
   return {};
 }
