@@ -91,6 +91,12 @@ class ConfigReader {
     if (section.is_unknown && entry.defines_anchor) return {};  // It is meant to be used elsewhere.
     const bool is_read = !section.is_unknown && !section.replaced;
     const std::string written = section.written + key;
+    // Go's case folding maps the long s and the Kelvin sign to ASCII letters.
+    if (is_read && (key.contains("\u017F") || key.contains("\u212A"))) {
+      return refused_at(entry.line, "key " + written +
+                                        ": it has a character that only looks like the letter s or "
+                                        "k; type the key again");
+    }
     // A key that contains a dot would pass for a path, so it is quoted.
     const bool has_dot = key.find('.') != std::string::npos;
     const std::string path = has_dot || !is_read ? "" : ascii_lower(written);

@@ -6,6 +6,7 @@ import collections
 import json
 import random
 import re
+import shutil
 
 import pytest
 
@@ -43,7 +44,9 @@ def outcome(lab, kind, config, clients):
     url = logged["listen-client-urls"][0]
     admitted = [name for name, context in clients.items() if url.startswith("https") and status(url + "/version", context) is not None]
     server.kill()
-    return {name: logged[name] for name in COMPARED} | {"admitted": admitted, "files": sorted(path.name for path in directory.iterdir())}
+    files = sorted(path.name for path in directory.iterdir())
+    shutil.rmtree(directory)  # Hundreds of preallocated WALs would fill the disk.
+    return {name: logged[name] for name in COMPARED} | {"admitted": admitted, "files": files}
 
 
 def test_same_settings_or_a_rejection(lab):
