@@ -62,9 +62,12 @@ def test_every_spelling_of_the_database_belongs_to_its_member(lab, moved):
     (lab.dir / "x/y").mkdir(parents=True)
     (lab.dir / "x/y/up").symlink_to(os.path.relpath(member.db, lab.dir / "x/y"))
     (lab.dir / "xy").symlink_to("x/y")
+    (lab.dir / "other/snap").mkdir(parents=True)
+    (lab.dir / "other/snap/db").symlink_to(member.db)
     for number in range(12):
         (lab.dir / f"chain{number}").symlink_to(f"chain{number - 1}" if number else "link")
-    spellings = [(snap.parent, "snap/db"), *((lab.dir, path) for path in (f"{snap}/./db", "link", "directory/db", "xy/up", "chain11"))]
+    paths = f"{snap}/./db", "link", "directory/db", "xy/up", "chain11", "other/snap/db"
+    spellings = [(snap.parent, "snap/db"), *((lab.dir, path) for path in paths)]
     for cwd, path in spellings if moved else [(snap, "db"), *spellings]:  # Nothing in the other volume names the member.
         assert "the database lacks the last" in snapctl("cut", path, lab.unique_path("cut"), cwd=cwd).err, path
         assert "the database lacks the last" in boltctl("compact", path, "--to", lab.unique_path("compacted"), cwd=cwd).err, path

@@ -27,18 +27,22 @@ std::optional<Path> follow_first_link(const Path& path) {
 
 DataDir owner_of_database(FileSystem& fs, const std::string& path) {
   constexpr int kMaxLinks = 40;  // Linux follows no more than these in one path.
-  if (DataDir owner = find(fs, path); owner.db == path) return owner;
-  if (!uses_host_paths(fs)) return {};
+  DataDir first = find(fs, path);
+  if (first.db != path) first = {};
+  if (!first.wal.empty() || !uses_host_paths(fs)) return first;
   // A member's `db` or `snap` may be a link to another volume, so each step can name the member.
+  // A directory without a WAL counts only if no later step leads to one that has a WAL.
   std::optional<Path> at = path;
   std::error_code error;
   for (int links = 0; at && links <= kMaxLinks; ++links, at = follow_first_link(*at)) {
     for (const Path& spelling : {*at, std::filesystem::absolute(*at, error)}) {
       DataDir owner = find(fs, spelling.lexically_normal());
-      if (std::filesystem::equivalent(owner.db, path, error)) return owner;
+      if (!std::filesystem::equivalent(owner.db, path, error)) continue;
+      if (!owner.wal.empty()) return owner;
+      if (first.db.empty()) first = std::move(owner);
     }
   }
-  return {};
+  return first;
 }
 
 }  // namespace truss::datadir
