@@ -258,6 +258,21 @@ def test_a_reset_recovers_from_a_lost_quorum_and_shuts_the_former_members_out(la
     assert survivor.start().get("a") == "2"
 
 
+def test_the_reset_of_a_removed_node_does_not_stop_its_former_cluster(lab):
+    first, second, removed = Cluster(lab).nodes
+    removed.kill()
+    first.insist("remove", removed.id)
+    first.kill()
+    second.kill()
+    assert not removed.prepare("reset")
+    for node in first, second, removed:
+        node.start()
+    first.insist("add-learner", 4, removed.url)
+    wait_for(lambda: any("another node responds" in node.process.log for node in (first, second)), "a query of the wrong URL")
+    first.insist("put", "a", 1)
+    assert not [event for node in (first, second) for event in node.events if event[0] == "stop"]
+
+
 def test_a_node_joins_over_mutual_tls(lab):
     ca = lab.certificates.ca("ca")
     own = lab.certificates.issue("node", ca)

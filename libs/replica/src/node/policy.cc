@@ -147,11 +147,13 @@ Result<> check_standing(const Description& self, const Description& peer) {
   if (theirs.resets > own.resets) {
     if (own.resets < theirs.survivors.size()) {
       const MemberRecord& first = theirs.survivors[own.resets];  // It has left this cluster.
-      if (!allows(own, first.id, first.incarnation)) return {};
+      if (own.was_removed(first.id) || !allows(own, first.id, first.incarnation)) return {};
     }
-    return fail(Code::kNotFound,
-                node_name(self.id) + " was removed by the reset of its cluster, as " +
-                    node_name(peer.id) + " reports; join with a new ID and an empty directory");
+    return fail(Code::kNotFound, node_name(self.id) +
+                                     " was removed by the reset of its cluster, as " +
+                                     node_name(peer.id) +
+                                     " reports; keep this directory if it may have later writes, "
+                                     "and join with a new ID and another directory");
   }
   if (theirs.cluster_id != own.cluster_id) return {};
   if (theirs.was_removed(self.id) && !agree_on_incarnations(self, peer)) return {};

@@ -27,8 +27,8 @@ Result<> check_own_record(const Membership& membership, raft::NodeId id, std::ui
 bool share_history(const Description& a, const Description& b);
 
 /// Checks whether `self` must stop because of what a peer says. A node does not believe a peer from
-/// before a reset, or one that it knows to have been created again. Errors: as for
-/// check_own_record().
+/// before a reset, one that it knows to have been created again, or the reset of a node that it has
+/// removed. Errors: as for check_own_record().
 Result<> check_standing(const Description& self, const Description& peer);
 
 /// Checks whether `self` may reset the members, given the descriptions of the peers that respond.

@@ -102,7 +102,7 @@ class Node {
   /// Starts the node in `options.dir`, and returns when `state` has the entries that the node knows
   /// to be committed. `state` must outlive the node, and have no command after its durable index,
   /// so a state in memory must be new. Errors: kInvalidArgument; kNotFound if the directory has no
-  /// node, or the node was removed; kUnavailable if the directory or the port is in use;
+  /// node, or its log removes it; kUnavailable if the directory or the port is in use;
   /// kCorruption if the log or the state has lost data; those of `state`; I/O.
   [[nodiscard]] static Result<std::unique_ptr<Node>> open(NodeOptions options, StateMachine& state);
 
