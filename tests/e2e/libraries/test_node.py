@@ -265,8 +265,9 @@ def test_the_reset_of_a_removed_node_does_not_stop_its_former_cluster(lab):
     first.kill()
     second.kill()
     assert not removed.prepare("reset")
-    for node in first, second, removed:
-        node.start()
+    for node in first.start(), second.start():
+        node.get("started")  # A node that has not applied the removal would still believe the reset.
+    removed.start()
     first.insist("add-learner", 4, removed.url)
     wait_for(lambda: any("another node responds" in node.process.log for node in (first, second)), "a query of the wrong URL")
     first.insist("put", "a", 1)
