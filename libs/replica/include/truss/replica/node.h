@@ -96,7 +96,8 @@ class Node {
   /// Recovers from a lost quorum: makes the stopped node in `options.dir` the only member of a new
   /// cluster, with all entries of its log. Entries that only the other nodes had are lost. A `url`
   /// that is not empty replaces the node's. Errors: those of open(); kFailedPrecondition if the
-  /// former members that respond are a quorum, or one of them has a newer log.
+  /// former members that respond are a quorum, or one of them has a newer log. Only the members
+  /// in this node's log are asked.
   [[nodiscard]] static Result<> reset_members(const NodeOptions& options,
                                               const std::string& url = {});
   /// Starts the node in `options.dir`, and returns when `state` has the entries that the node knows
