@@ -123,8 +123,10 @@ TEST_CASE("config file: a character that only looks right is named") {
   CHECK(rejection_of("name: m1\u00a0\n") ==
         "line 1: key name: the value begins or ends with a no-break space (U+00A0), which YAML "
         "treats as text; use an ASCII space or quote instead");
-  CHECK(rejection_of("client-transport-security:\n  tru\u017Fted-ca-file: ca\n")
-            .starts_with("line 2: key"));
+  for (const char* key : {"tru\u017Fted-ca-file", "\u212Aey-file"}) {
+    CHECK(rejection_of(std::string("client-transport-security:\n  ") + key + ": f\n")
+              .contains("only looks like the letter s or k"));
+  }
   CHECK(rejection_of("\ndata-dir: \u201c/d\u201d\n")
             .starts_with("line 2: key data-dir: the value begins"));
   CHECK(rejection_of("\u3000name: m1\n") ==
