@@ -12,6 +12,7 @@ truss_library(replica
     src/node/node.cc
     src/node/node_loop.cc
     src/node/peer_checks.cc
+    src/node/peer_search.cc
     src/node/policy.cc
     src/node/records.cc
     src/node/snapshots.cc

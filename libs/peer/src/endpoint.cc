@@ -12,6 +12,7 @@
 #include "truss/net/tls_renewal.h"
 #include "truss/peer/default_member.h"
 #include "truss/peer/endpoint_owner.h"
+#include "truss/peer/extension_route.h"
 #include "truss/peer/text.h"
 #include "truss/peer/transport.h"
 
@@ -35,6 +36,15 @@ Result<net::TlsProvider> load_endpoint_tls(FileSystem& files, net::TlsOptions tl
     }
     return current.context;
   };
+}
+
+net::ListenAddress endpoint_port(const EndpointOptions& options, net::TlsProvider tls) {
+  net::ListenAddress port{.address = options.listen_address,
+                          .protocols = net::Protocols::kHttpOnly,
+                          .tls = std::move(tls),
+                          .rejection = "rejected connection on peer endpoint"};
+  if (port.address.empty()) port.address = split_url(options.url).authority;
+  return port;
 }
 
 /// The name of the extension request that NodeQueries sends.
@@ -99,6 +109,29 @@ void NodeQueries::describe(const std::string& url, std::string request, Duration
                            std::move(done));
 }
 
+Result<std::unique_ptr<QueryListener>> QueryListener::open(FileSystem& files, Clock& clock,
+                                                           Logger& logger,
+                                                           const EndpointOptions& options,
+                                                           std::function<void(ByteView)> on_query) {
+  Options transport;
+  if (options.tls) {
+    TRUSS_ASSIGN(transport.tls, load_endpoint_tls(files, *options.tls, logger));
+  }
+  auto self = std::make_unique<QueryListener>();
+  TRUSS_ASSIGN(self->thread_, net::IoThread::start("peer", clock));
+  net::Server& server =
+      self->server_.emplace(port_options({}, transport), *self->thread_, clock, logger);
+  install_only_extension_route(
+      server, [on_query = std::move(on_query)](const cluster::ExtensionRequest& request,
+                                               cluster::ExtensionReply done) {
+        if (request.name == kDescribeRequest) on_query(request.body);
+        done(fail(Code::kUnavailable, "the node is not running"));
+      });
+  TRUSS_TRY(server.listen(endpoint_port(options, transport.tls)));
+  server.start();
+  return self;
+}
+
 struct Endpoint::Impl {
   Impl(Clock& clock, Logger& output, const EndpointOptions& options)
       : self(options.id),
@@ -152,12 +185,7 @@ Result<std::unique_ptr<Endpoint>> Endpoint::open(FileSystem& files, Runtime& run
   impl->server.emplace(port_options({}, transport), *impl->thread, runtime.clock(), logger);
   impl->transport->install(*impl->server);
   impl->transport->identify(cluster::TransportIdentity{options.id, ClusterId(options.cluster_id)});
-  net::ListenAddress port{.address = options.listen_address,
-                          .protocols = net::Protocols::kHttpOnly,
-                          .tls = transport.tls,
-                          .rejection = "rejected connection on peer endpoint"};
-  if (port.address.empty()) port.address = split_url(options.url).authority;
-  TRUSS_TRY(impl->server->listen(port));
+  TRUSS_TRY(impl->server->listen(endpoint_port(options, transport.tls)));
   return std::unique_ptr<Endpoint>(new Endpoint(std::move(impl)));
 }
 

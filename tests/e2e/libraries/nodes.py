@@ -126,6 +126,9 @@ class Node:
         """Runs create, join or reset, and returns the error or an empty string."""
         return run(PROGRAM, verb, self.dir, *arguments, env=self.cluster.env, code=None).out.strip().removeprefix("open ")
 
+    def reset(self, *url):
+        return self.prepare("reset", f"127.0.0.1:{self.port}", *url)
+
     def launch(self):
         """Returns the error of Node::open(), or an empty string."""
         cluster, pipes = self.cluster, {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
@@ -259,6 +262,11 @@ class Cluster:
         node = self.new_node()
         assert not node.prepare("join", node.id, node.url, through.url)
         self.nodes.append(node.start())
+        return node
+
+    def add(self, through):
+        node = self.join(through)
+        through.insist("add", node.id, node.url)
         return node
 
     def roles(self):

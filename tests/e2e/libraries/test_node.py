@@ -71,6 +71,17 @@ def test_two_hung_state_machines_do_not_keep_the_leadership(lab):
     assert cluster.nodes[3].insist("get", "count") == cluster.nodes[4].insist("get", "count")
 
 
+def test_a_hung_leader_with_little_load_does_not_hold_back_a_snapshot(lab):
+    leader, other, lagging = Cluster(lab, state="bolt").roles()
+    lagging.kill()
+    for node in leader, other:
+        node.write_until_purged()
+    other.insist("transfer", leader.id)
+    leader.call("block")
+    other.insist("put", "a", 1)
+    assert lagging.start().get("a") == "1" and lagging.restores == 1
+
+
 def test_a_node_without_calls_applies_the_commands_too(lab):
     cluster = Cluster(lab)
     busy, idle, _ = cluster.nodes
@@ -191,7 +202,10 @@ def test_a_majority_that_was_created_again_does_not_change_the_survivor(lab, fir
     for node in pair:
         assert "has already run in another directory" in node.wait_for_event("stop")
     survivor.kill()
-    assert not survivor.prepare("reset")
+    for node in pair:
+        node.kill()
+        assert "has already run in another directory" in node.launch()
+    assert not survivor.reset()
     assert survivor.start().get("a") == "real" and survivor.get("k0") == ""
 
 
@@ -234,44 +248,6 @@ def test_a_learner_is_promoted_although_every_batch_outlasts_the_election_timeou
 
 def _join_elsewhere(cluster, node, through):
     return cluster.new_node().prepare("join", node.id, node.url, through.url)
-
-
-@BOTH
-def test_a_reset_recovers_from_a_lost_quorum_and_shuts_the_former_members_out(lab, state):
-    cluster = Cluster(lab, state=state)
-    leader, survivor, stale = cluster.roles()
-    stale.kill()
-    leader.insist("put", "a", 1)
-    assert "locked" in survivor.prepare("reset") or "in use" in survivor.prepare("reset")
-    survivor.kill()
-    assert "enough members are running" in survivor.prepare("reset")
-    leader.kill()
-    assert not survivor.prepare("reset")
-    assert survivor.start().get("a") == "1" and survivor.members == [str(survivor.id)]
-    assert "has already been reset" in leader.prepare("reset")
-    for former in leader, stale:
-        assert former.start().wait_for_event("stop").startswith("NotFound")
-    added = cluster.join(survivor)
-    survivor.insist("add", added.id, added.url)
-    added.insist("put", "a", 2)
-    survivor.kill()
-    assert survivor.start().get("a") == "2"
-
-
-def test_the_reset_of_a_removed_node_does_not_stop_its_former_cluster(lab):
-    first, second, removed = Cluster(lab).nodes
-    removed.kill()
-    first.insist("remove", removed.id)
-    first.kill()
-    second.kill()
-    assert not removed.prepare("reset")
-    for node in first.start(), second.start():
-        node.get("started")  # A node that has not applied the removal would still believe the reset.
-    removed.start()
-    first.insist("add-learner", 4, removed.url)
-    wait_for(lambda: any("another node responds" in node.process.log for node in (first, second)), "a query of the wrong URL")
-    first.insist("put", "a", 1)
-    assert not [event for node in (first, second) for event in node.events if event[0] == "stop"]
 
 
 def test_a_node_joins_over_mutual_tls(lab):

@@ -1,7 +1,7 @@
 // A replica::Node that tests/e2e/libraries controls.
 //   node-service create DIR ID URL1 URL2 ...
 //   node-service join DIR ID URL PEER_URL
-//   node-service reset DIR [URL]
+//   node-service reset DIR LISTEN_ADDRESS [URL]
 //   node-service memory|bolt DIR LISTEN_ADDRESS ELECTION_MS LOG_BYTES
 // NODE_CA, NODE_CERT and NODE_KEY enable TLS. A request is `TAG TIMEOUT_MS VERB ARGUMENTS...`, and
 // its response is `TAG ok TEXT`, `TAG unknown MESSAGE` or `TAG CODE MESSAGE`. Events have the tags
@@ -222,7 +222,10 @@ Result<> run(const std::vector<std::string>& words) {
   if (const char* ca = std::getenv("NODE_CA"))
     options.tls = {
         .ca_file = ca, .cert_file = std::getenv("NODE_CERT"), .key_file = std::getenv("NODE_KEY")};
-  if (words[0] == "reset") return Node::reset_members(options, words.size() > 2 ? words[2] : "");
+  if (words[0] == "reset") {
+    options.listen_address = words.at(2);
+    return Node::reset_members(options, words.size() > 3 ? words[3] : "");
+  }
   if (words[0] == "join")
     return Node::join(options, {id_of(words.at(2)), words.at(3)}, words.at(4));
   if (words[0] != "create") return serve(words, options);

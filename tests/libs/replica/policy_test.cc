@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "node/apply_stall.h"
 #include "node/repeated_acks.h"
 
 namespace truss::replica {
@@ -14,7 +15,6 @@ raft::NodeId node_id(std::uint64_t id) { return raft::NodeId(id); }
 /// Has the voters 1, 2 and 3, the joining learner 4, and the removed node 5.
 Membership planned_cluster() {
   return {.cluster_id = 7,
-          .origin_id = 7,
           .members = {{node_id(1), "a", false, false, 11},
                       {node_id(2), "b", false, false, 12},
                       {node_id(3), "c"},
@@ -75,8 +75,14 @@ TEST_CASE("a reset is refused while a quorum runs or a peer has a newer log") {
   recreated.incarnation = 99;
   CHECK(check_reset(at(1, 10), {recreated}));
   Description stranger = at(2, 99);
-  stranger.membership.cluster_id = stranger.membership.origin_id = 8;
+  stranger.membership.cluster_id = 8;
   CHECK(check_reset(at(1, 10), {stranger}));
+
+  Description later = at(6, 20);  // The voters 6 and 7 have replaced 2 and 3.
+  later.membership.members = {{node_id(1), "a"}, {node_id(6), "f"}, {node_id(7), "g"}};
+  CHECK(check_reset(at(1, 10), {later}).error().message.contains("enough members"));
+  later.membership.members.push_back({node_id(8), "h"});
+  CHECK(check_reset(at(1, 10), {later}).error().message.contains("node 6 has a newer log"));
 }
 
 TEST_CASE("a node stops only on the word of a credible peer") {
@@ -113,6 +119,42 @@ TEST_CASE("a node stops only on the word of a credible peer") {
   recreated.membership.members[0].incarnation = 98;  // The whole cluster was created again.
   CHECK(check_standing(good, recreated));
   CHECK(check_standing(recreated, good));
+}
+
+TEST_CASE("a reset stops only the clusters that it descends from") {
+  const auto reset = [](const Description& from, std::uint64_t id, std::uint64_t cluster_id) {
+    const MemberRecord survivor{node_id(id), "b", false, false, 10 + id};
+    return Description{survivor.id, plan_reset(from.membership, survivor, cluster_id), {}, 10 + id};
+  };
+  const Description former{node_id(4), planned_cluster(), {}, 14};
+  const Description live = reset(former, 1, 8);
+  const Description other = reset(reset(former, 2, 9), 6, 10);
+  CHECK(!check_standing(former, live));
+  CHECK(!check_standing(former, other));
+  CHECK(check_standing(live, other));
+  CHECK(check_standing(other, live));
+
+  Description last = live;
+  for (std::uint64_t cluster_id = 100; cluster_id < 101 + kMaxResets; ++cluster_id) {
+    const Description next = reset(last, 1, cluster_id);
+    CHECK(
+        !check_standing(std::exchange(last, next), *decode_description(encode_description(next))));
+  }
+}
+
+TEST_CASE("a state machine is hung only if it takes much longer than for its previous batch") {
+  ApplyStall stall(10);
+  const auto is_hung_within = [&](int ticks, std::uint64_t applied, std::uint64_t queued) {
+    bool hung = false;
+    while (ticks-- > 0) hung |= stall.is_hung(raft::Index(applied), raft::Index(queued));
+    return hung;
+  };
+  CHECK(!is_hung_within(100, 1, 1));
+  CHECK(!is_hung_within(10, 1, 9));
+  CHECK(is_hung_within(5, 1, 9));
+  CHECK(!is_hung_within(30, 2, 9));
+  CHECK(!is_hung_within(1, 3, 9));
+  CHECK(is_hung_within(11, 4, 9));
 }
 
 TEST_CASE("an acknowledgement is repeated unless it only responds to a new commit index") {

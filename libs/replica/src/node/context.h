@@ -42,6 +42,8 @@ struct NodeContext : Environment {
     reads.add(reads.next_number(), {}, timeout, std::move(done));
     wake();
   }
+  /// Thread: raft's.
+  Description describe() const { return {self.id, membership, last_entry, self.incarnation}; }
   /// Schedules `iterate`. All inputs until it runs share one sync.
   void wake() {
     if (awake.exchange(true)) return;
@@ -71,6 +73,7 @@ struct NodeContext : Environment {
 
   // Only the raft executor uses these members.
   Membership membership = self.first_members;  ///< as of the last entry that raft has handed over
+  raft::SnapshotMark last_entry;
   std::uint64_t ticks = 0;
 
  private:

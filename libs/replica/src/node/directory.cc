@@ -1,13 +1,14 @@
 #include "node/directory.h"
 
 #include <algorithm>
-#include <future>
 #include <set>
 #include <utility>
 
-#include "node/peer_checks.h"
+#include "node/peer_search.h"
 #include "node/policy.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/file_writes.h"
+#include "truss/peer/endpoint_owner.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/state_file.h"
 
@@ -17,6 +18,8 @@ namespace {
 Unexpected invalid_option(const std::string& why) {
   return fail(Code::kInvalidArgument, "node options: " + why);
 }
+
+std::string dismissal_path(const std::string& dir) { return join_path(dir, "dismissal"); }
 
 Options log_options(const NodeOptions& options, const NodeRecord& self) {
   return {.raft = {.id = self.id, .applied = {}},
@@ -41,8 +44,7 @@ Result<Membership> initial_membership(const NodeOptions& options, std::vector<Me
     membership.members.push_back({member.id, member.url, member.learner});
   }
   const std::string encoded = encode_membership(membership);
-  membership.cluster_id = membership.origin_id =
-      std::uint64_t{encoded.size()} << 32 | crc32c(encoded);
+  membership.cluster_id = std::uint64_t{encoded.size()} << 32 | crc32c(encoded);
   return membership;
 }
 
@@ -73,21 +75,6 @@ Result<> create_log(const Environment& env, const NodeOptions& options, NodeReco
   return self.joined ? Result<>() : save_first_snapshot(log, self.first_members);
 }
 
-std::future<Result<Description>> ask(peer::NodeQueries& queries, const std::string& url) {
-  std::promise<Result<Description>> promise;
-  auto future = promise.get_future();
-  queries.describe(
-      url, {}, kQueryTimeout, [url, promise = std::move(promise)](auto response) mutable {
-        if (auto description = response ? decode_description(*response) : std::nullopt)
-          return promise.set_value(*std::move(description));
-        promise.set_value(fail(Code::kUnavailable,
-                               "no node responds at " + url + " (" +
-                                   (response ? "malformed response" : response.error().message) +
-                                   "); pass the URL of a running member"));
-      });
-  return future;
-}
-
 std::vector<raft::Entry> entries_from(LogDirectory& log, raft::Index first) {
   const raft::MemoryStorage& memory = log.entries().memory();
   std::vector<raft::Entry> entries;
@@ -115,21 +102,6 @@ Result<Description> describe_log(LogDirectory& log, const NodeOptions& options,
     if (auto decision = decode_decision(entry)) self.membership = std::move(decision->membership);
   }
   return self;
-}
-
-Result<> check_former_members(const Environment& env, const NodeOptions& options,
-                              const Description& self) {
-  TRUSS_ASSIGN(auto queries,
-               peer::NodeQueries::open(env.files, env.runtime, env.logger, options.tls));
-  std::vector<std::future<Result<Description>>> asked;
-  for (const MemberRecord& member : self.membership.members) {
-    if (member.id != self.id) asked.push_back(ask(*queries, member.url));
-  }
-  std::vector<Description> peers;
-  for (auto& response : asked) {
-    if (auto peer = response.get()) peers.push_back(*std::move(peer));
-  }
-  return check_reset(self, peers);
 }
 
 /// Commits the whole log, up to and including `last`.
@@ -179,9 +151,7 @@ Result<> create_joining_directory(const Environment& env, const NodeOptions& opt
   TRUSS_TRY(check_unused(env.files, options));
   TRUSS_TRY(check_member(options, self));
   TRUSS_TRY(check_member(options, {self.id, peer_url}));
-  TRUSS_ASSIGN(auto queries,
-               peer::NodeQueries::open(env.files, env.runtime, env.logger, options.tls));
-  TRUSS_ASSIGN(const Description peer, ask(*queries, peer_url).get());
+  TRUSS_ASSIGN(const Description peer, describe_peer(env, options, peer_url));
   const MemberRecord* known = peer.membership.find(self.id);
   if (peer.membership.was_removed(self.id) ||
       (known && (known->incarnation != 0 || known->url != self.url))) {
@@ -204,19 +174,34 @@ Result<> reset_directory(const Environment& env, const NodeOptions& options,
   TRUSS_TRY(open_log(log, options, record));
   TRUSS_ASSIGN(const Description self, describe_log(log, options, record));
   const MemberRecord* known = self.membership.find(record.id);
-  const MemberRecord own{.id = record.id,
-                         .url = !url.empty() ? url
-                                : known      ? known->url
-                                             : record.url,
-                         .incarnation = record.incarnation};
+  const std::string former_url = known ? known->url : record.url;
+  const MemberRecord own{
+      .id = record.id, .url = url.empty() ? former_url : url, .incarnation = record.incarnation};
   TRUSS_TRY(check_member(options, {own.id, own.url}));
-  TRUSS_TRY(check_former_members(env, options, self));
+  TRUSS_TRY(check_running_peers(env, options, self, former_url, own.url != former_url));
   const Decision reset{.membership = plan_reset(self.membership, own, env.random.next() | 1)};
   const auto data = SharedBytes::copy(raft::encoded(encode_decision(reset, self.membership)));
-  return commit_reset(
+  TRUSS_TRY(commit_reset(
       log,
       {log.hard_state().term + 1, self.last_entry.index + 1, raft::EntryType::kConfChange, data},
-      true);
+      true));
+  return remove_all(env.files, dismissal_path(options.dir));
+}
+
+Result<> save_dismissal(FileSystem& files, const std::string& dir, const Description& peer) {
+  return replace_file(files, dismissal_path(dir), encode_description(peer));
+}
+
+/// The description is checked again, so that it has no effect after a reset of this directory.
+Result<> check_dismissal(FileSystem& files, const std::string& dir, const Description& self) {
+  const std::string path = dismissal_path(dir);
+  const Result<std::string> stored = read_file(files, path, 1 << 20);
+  if (!stored && stored.error().code == Code::kNotFound) return {};
+  if (!stored) return Unexpected(stored.error());
+  if (const auto peer = decode_description(*stored)) return check_standing(self, *peer);
+  return fail(Code::kCorruption, path +
+                                     ": a peer has stopped this node, but the reason cannot be "
+                                     "read; join with a new ID and another directory");
 }
 
 Result<NodeRecord> read_node_record(FileSystem& files, const std::string& dir) {

@@ -83,7 +83,8 @@ Result<> NodeLoop::recover() {
   log_.wal().cut_only_if([this] { return node_.space.for_segment().has_value(); });
   TRUSS_TRY(loop_.start(raft_config(node_), node_.random));
   TRUSS_TRY(process());
-  return check_own_record(node_.membership, node_.self.id, node_.self.incarnation);
+  TRUSS_TRY(check_own_record(node_.membership, node_.self.id, node_.self.incarnation));
+  return check_dismissal(node_.files, node_.options.dir, node_.describe());
 }
 
 /// Waits until the state machine has done or dropped the queued work.
@@ -130,12 +131,11 @@ void NodeLoop::tick() {
   node_.raft_executor->post_at(node_.runtime.clock().now() + interval, [this] { tick(); });
 }
 
-/// A leader whose state machine hangs would block the writes of all nodes.
+/// A leader whose state machine hangs would block the writes of all nodes, or a follower's
+/// snapshot.
 void NodeLoop::yield_if_stuck() {
-  const raft::Index applied = applies_.applied();
-  const bool progressed = std::exchange(applied_at_tick_, applied) != applied;
-  stuck_ticks_ = progressed || !applies_.is_full() ? 0 : stuck_ticks_ + 1;
-  if (leader_ == node_.self.id && stuck_ticks_ > 10 * kElectionTicks)
+  const bool blocks_others = applies_.is_full() || snapshots_.blocks_follower();
+  if (stall_.is_hung(applies_.applied(), queued_) && blocks_others && leader_ == node_.self.id)
     requests_.replace_leader(raft(), leader_);
 }
 
@@ -242,11 +242,12 @@ Result<> NodeLoop::adopt_membership() {
 
 void NodeLoop::publish() {
   const raft::BasicStatus now = raft().basic_status();
+  node_.last_entry = {now.last_index, raft().term_at(now.last_index)};
   const std::lock_guard lock(mutex_);
   published_.leader = halted_ ? raft::kNoNode : leader_;
   published_.term = term_;
   published_.committed = now.hard_state.commit;
-  published_.last_entry = {now.last_index, raft().term_at(now.last_index)};
+  published_.last_entry = node_.last_entry;
 }
 
 NodeStatus NodeLoop::status() const {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "node/apply_queue.h"
+#include "node/apply_stall.h"
 #include "node/background_removals.h"
 #include "node/change_decisions.h"
 #include "node/change_requests.h"
@@ -107,8 +108,7 @@ class NodeLoop final : ReadyLoop::Owner, peer::EndpointOwner {
   bool members_changed_ = true;
   bool disk_full_ = false;
   std::uint64_t serving_until_ = 0;  ///< a tick
-  raft::Index applied_at_tick_;
-  std::uint64_t stuck_ticks_ = 0;
+  ApplyStall stall_{10 * kElectionTicks};
   std::optional<Error> unreadable_;  ///< set by an entry that this release cannot read
   // The work of the current Ready.
   std::vector<raft::Entry> commands_;

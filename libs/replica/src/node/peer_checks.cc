@@ -2,14 +2,11 @@
 
 #include <utility>
 
+#include "node/directory.h"
 #include "node/policy.h"
 #include "ready_loop.h"
 
 namespace truss::replica {
-
-Description PeerChecks::describe_self() const {
-  return {node_.self.id, node_.membership, {}, node_.self.incarnation};
-}
 
 void PeerChecks::tick() {
   const Membership& members = node_.membership;
@@ -20,7 +17,7 @@ void PeerChecks::tick() {
     if (member.id == node_.self.id || node_.ticks < next_query_[member.id]) continue;
     next_query_[member.id] = kAsking;
     queries_->describe(
-        member.url, encode_description(describe_self()), kQueryTimeout,
+        member.url, encode_description(node_.describe()), kQueryTimeout,
         [this, id = member.id](auto response) {
           node_.raft_executor->post([this, id, response] { on_response(id, response); });
         });
@@ -45,9 +42,14 @@ void PeerChecks::on_response(raft::NodeId id, const Result<std::string>& respons
 }
 
 void PeerChecks::meet(const Description& peer) {
-  const Description self = describe_self();
-  if (Result<> standing = check_standing(self, peer); !standing)
+  const Description self = node_.describe();
+  if (Result<> standing = check_standing(self, peer); !standing) {
+    if (const Result<> saved = save_dismissal(node_.files, node_.options.dir, peer); !saved) {
+      node_.logger.error("cannot record that a peer has stopped this node; do not restart it",
+                         {{"error", saved.error().message}});
+    }
     return node_.stop(std::move(standing).error());
+  }
   if (share_history(self, peer)) {
     trusted_[peer.id] = peer.incarnation;
     return;

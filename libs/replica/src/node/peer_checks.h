@@ -30,7 +30,6 @@ class PeerChecks {
  private:
   static constexpr std::uint64_t kAsking = UINT64_MAX;
 
-  Description describe_self() const;
   void on_response(raft::NodeId id, const Result<std::string>& response);
 
   NodeContext& node_;

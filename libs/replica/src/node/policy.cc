@@ -78,6 +78,15 @@ bool agree_on_incarnations(const Description& a, const Description& b) {
          });
 }
 
+/// Whether the peer's cluster descends from a reset of the own one. The reset of a node that had
+/// been removed, or had been created again, says nothing about the own cluster.
+bool has_superseded(const Membership& theirs, const Membership& own) {
+  const auto reset =
+      std::ranges::find(theirs.resets, own.cluster_id, &ResetRecord::former_cluster_id);
+  return reset != theirs.resets.end() && !own.was_removed(reset->survivor) &&
+         allows(own, reset->survivor, reset->incarnation);
+}
+
 }  // namespace
 
 std::string node_name(raft::NodeId id) { return "node " + std::to_string(id.value()); }
@@ -142,20 +151,14 @@ bool share_history(const Description& a, const Description& b) {
 Result<> check_standing(const Description& self, const Description& peer) {
   const Membership& own = self.membership;
   const Membership& theirs = peer.membership;
-  if (theirs.origin_id != own.origin_id || !allows(own, peer.id, peer.incarnation)) return {};
-  // The two sides of a reset may have given one ID to different nodes, so other records may differ.
-  if (theirs.resets > own.resets) {
-    if (own.resets < theirs.survivors.size()) {
-      const MemberRecord& first = theirs.survivors[own.resets];  // It has left this cluster.
-      if (own.was_removed(first.id) || !allows(own, first.id, first.incarnation)) return {};
-    }
+  if (has_superseded(theirs, own)) {
     return fail(Code::kNotFound, node_name(self.id) +
                                      " was removed by the reset of its cluster, as " +
                                      node_name(peer.id) +
                                      " reports; keep this directory if it may have later writes, "
                                      "and join with a new ID and another directory");
   }
-  if (theirs.cluster_id != own.cluster_id) return {};
+  if (theirs.cluster_id != own.cluster_id || !allows(own, peer.id, peer.incarnation)) return {};
   if (theirs.was_removed(self.id) && !agree_on_incarnations(self, peer)) return {};
   return check_own_record(theirs, self.id, self.incarnation);
 }
@@ -165,25 +168,23 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
     return fail(Code::kFailedPrecondition,
                 "cannot reset the members of " + node_name(self.id) + ": " + why);
   };
-  std::vector<raft::NodeId> running;
+  std::vector<raft::NodeId> running{self.id};
+  const Description* newest = &self;
   for (const Description& peer : peers) {
+    if (has_superseded(peer.membership, self.membership))
+      return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
     const Result<> standing = check_standing(self, peer);
     if (!standing && standing.error().code == Code::kCorruption)
       return refuse(standing.error().message);
-    if (!standing && peer.membership.resets > self.membership.resets)
-      return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
-    if (share_history(self, peer)) running.push_back(peer.id);
+    if (!share_history(self, peer) || std::ranges::contains(running, peer.id)) continue;
+    running.push_back(peer.id);
+    if (wal::is_behind(newest->last_entry, peer.last_entry)) newest = &peer;
   }
-  if (running.empty()) return {};
-  running.push_back(self.id);
-  if (self.membership.is_quorum(running))
+  if (running.size() > 1 && newest->membership.is_quorum(running))
     return refuse(
         "enough members are running for a quorum; start this node, and remove the lost ones");
-  for (const Description& peer : peers) {
-    if (std::ranges::contains(running, peer.id) && wal::is_behind(self.last_entry, peer.last_entry))
-      return refuse(node_name(peer.id) + " has a newer log; reset that node instead");
-  }
-  return {};
+  if (newest == &self) return {};
+  return refuse(node_name(newest->id) + " has a newer log; reset that node instead");
 }
 
 Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id) {
@@ -191,10 +192,9 @@ Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_
   std::erase(current.removed, self.id);
   while (!current.members.empty()) current.remove(current.members.front().id);
   current.members = {self};
+  if (current.resets.size() == kMaxResets) current.resets.erase(current.resets.begin());
+  current.resets.push_back({current.cluster_id, self.id, self.incarnation});
   current.cluster_id = cluster_id;
-  ++current.resets;
-  if (current.survivors.size() < kMaxSurvivors)
-    current.survivors.push_back({.id = self.id, .incarnation = self.incarnation});
   return current;
 }
 

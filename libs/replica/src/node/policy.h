@@ -26,12 +26,12 @@ Result<> check_own_record(const Membership& membership, raft::NodeId id, std::ui
 /// that were wiped and created again have the old cluster ID, but a history of their own.
 bool share_history(const Description& a, const Description& b);
 
-/// Checks whether `self` must stop because of what a peer says. A node does not believe a peer from
-/// before a reset, one that it knows to have been created again, or the reset of a node that it has
-/// removed. Errors: as for check_own_record().
+/// Checks whether `self` must stop because of what a peer says. A node believes a peer of its own
+/// cluster, unless it knows that the peer was created again, and a peer of a cluster that descends
+/// from a reset of its own. Errors: as for check_own_record().
 Result<> check_standing(const Description& self, const Description& peer);
 
-/// Checks whether `self` may reset the members, given the descriptions of the peers that respond.
+/// Checks whether `self` may reset the members, given the descriptions of the running peers.
 /// Errors: kFailedPrecondition.
 Result<> check_reset(const Description& self, const std::vector<Description>& peers);
 

@@ -22,13 +22,17 @@ constexpr auto kMemberLayout = [](auto& member, auto& field) {
   field(5, member.incarnation);
 };
 
+constexpr auto kResetLayout = [](auto& reset, auto& field) {
+  field(1, reset.former_cluster_id);
+  field(2, reset.survivor);
+  field(3, reset.incarnation);
+};
+
 constexpr auto kMembershipLayout = [](auto& membership, auto& field) {
   field(1, membership.cluster_id);
   field(2, membership.members, kMemberLayout, kMaxMembers);
   field(3, membership.removed, Scalar(), kMaxRemovedIds);
-  field(4, membership.origin_id);
-  field(5, membership.resets);
-  field(6, membership.survivors, kMemberLayout, kMaxSurvivors);
+  field(7, membership.resets, kResetLayout, kMaxResets);
 };
 
 /// The first two fields are those of wal::Identity.

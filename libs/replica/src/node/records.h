@@ -16,7 +16,7 @@ namespace truss::replica {
 inline constexpr std::size_t kMaxMembers = 64;
 inline constexpr std::size_t kMaxRemovedIds =
     2048;  // A Description must fit into a request of 64 KiB.
-inline constexpr std::size_t kMaxSurvivors = 128;
+inline constexpr std::size_t kMaxResets = 128;
 inline constexpr std::size_t kMaxUrlBytes = 512;
 
 struct MemberRecord {
@@ -29,6 +29,15 @@ struct MemberRecord {
   std::uint64_t incarnation = 0;
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
+};
+
+/// A reset makes one node of a cluster the only member of a new cluster.
+struct ResetRecord {
+  std::uint64_t former_cluster_id = 0;
+  raft::NodeId survivor{};
+  std::uint64_t incarnation = 0;  ///< of the survivor
+
+  friend bool operator==(const ResetRecord&, const ResetRecord&) = default;
 };
 
 struct Membership {
@@ -46,11 +55,9 @@ struct Membership {
   friend bool operator==(const Membership&, const Membership&) = default;
 
   std::uint64_t cluster_id = 0;  ///< changes with each reset, which shuts the former members out
-  std::uint64_t origin_id = 0;   ///< the first cluster ID
-  std::uint64_t resets = 0;
-  std::vector<MemberRecord> survivors{};  ///< the node of each reset, up to kMaxSurvivors
-  std::vector<MemberRecord> members{};    ///< ascending by ID
-  std::vector<raft::NodeId> removed{};    ///< oldest first
+  std::vector<ResetRecord> resets{};    ///< the last ones that led to this cluster, oldest first
+  std::vector<MemberRecord> members{};  ///< ascending by ID
+  std::vector<raft::NodeId> removed{};  ///< oldest first
 };
 
 std::string encode_membership(const Membership& membership);

@@ -133,6 +133,11 @@ bool Snapshots::is_due(const Transfer& transfer) const {
   return transfer.request && !transfer.sending && node_.ticks >= transfer.not_before;
 }
 
+bool Snapshots::blocks_follower() const {
+  return capture_queued_ &&
+         std::ranges::any_of(transfers_, [this](const auto& t) { return is_due(t.second); });
+}
+
 void Snapshots::advance() {
   if (busy_) return;
   std::erase_if(transfers_, [this](const auto& transfer) {
@@ -186,7 +191,9 @@ void Snapshots::capture(bool with_file) {
                   {last_command_, false, encode_membership(node_.membership)},
                   with_file,
                   logged_bytes_};
+  capture_queued_ = true;
   applies_.add_task([this, capture = std::move(capture)](StateMachine& state) mutable {
+    capture_queued_ = false;
     return capture_state(state, std::move(capture));
   });
 }

@@ -46,6 +46,8 @@ class Snapshots {
   void on_sent(raft::NodeId to, bool delivered);
   /// Forgets the requests of a former term.
   void forget_requests() { transfers_.clear(); }
+  /// Whether a follower's snapshot waits for the state machine to finish earlier work.
+  bool blocks_follower() const;
   /// Starts the work that is due. Call it when all committed entries have been handed over.
   void advance();
 
@@ -97,6 +99,7 @@ class Snapshots {
   raft::Index last_command_;  ///< the last one that the state has, or will get from the queue
   SnapshotSchedule schedule_{UINT64_MAX, node_.options.log_bytes};
   bool busy_ = false;  ///< a capture or a verification is in progress
+  std::atomic<bool> capture_queued_{false};
   std::map<raft::NodeId, Transfer> transfers_;
   std::uint64_t logged_bytes_ = 0;    ///< since the start
   std::uint64_t file_bytes_ = 0;      ///< of the last state file that this node has written

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,7 +9,9 @@
 #include "truss/common/error.h"
 #include "truss/common/log.h"
 #include "truss/net/io_thread.h"
+#include "truss/net/server.h"
 #include "truss/net/tls.h"
+#include "truss/peer/endpoint.h"
 #include "truss/peer/queries.h"
 #include "truss/snap/db_receiver.h"
 
@@ -62,6 +65,20 @@ class NodeQueries {
  private:
   std::unique_ptr<net::IoThread> thread_;
   std::optional<Queries> queries_;
+};
+
+/// Receives the queries for a node that is not running. It responds to each with an error.
+class QueryListener {
+ public:
+  /// Listens where an Endpoint would. `on_query` receives each request on a network thread, until
+  /// the listener is destroyed. Errors: as for Endpoint::open().
+  static Result<std::unique_ptr<QueryListener>> open(FileSystem& files, Clock& clock,
+                                                     Logger& logger, const EndpointOptions& options,
+                                                     std::function<void(ByteView)> on_query);
+
+ private:
+  std::unique_ptr<net::IoThread> thread_;
+  std::optional<net::Server> server_;
 };
 
 }  // namespace truss::peer

@@ -95,15 +95,16 @@ class Node {
                                      const std::string& peer_url);
   /// Recovers from a lost quorum: makes the stopped node in `options.dir` the only member of a new
   /// cluster, with all entries of its log. Entries that only the other nodes had are lost. A `url`
-  /// that is not empty replaces the node's. Errors: those of open(); kFailedPrecondition if the
-  /// former members that respond are a quorum, or one of them has a newer log. Only the members
-  /// in this node's log are asked.
+  /// that is not empty replaces the node's. Pass the options of open(): the call asks the members
+  /// that the node knows, and listens for others for 5 seconds plus an election timeout. Errors:
+  /// those of open(); kFailedPrecondition if the running members are a quorum with this node, or
+  /// one of them has a newer log.
   [[nodiscard]] static Result<> reset_members(const NodeOptions& options,
                                               const std::string& url = {});
   /// Starts the node in `options.dir`, and returns when `state` has the entries that the node knows
   /// to be committed. `state` must outlive the node, and have no command after its durable index,
   /// so a state in memory must be new. Errors: kInvalidArgument; kNotFound if the directory has no
-  /// node, or its log removes it; kUnavailable if the directory or the port is in use;
+  /// node, or the node was removed; kUnavailable if the directory or the port is in use;
   /// kCorruption if the log or the state has lost data; those of `state`; I/O.
   [[nodiscard]] static Result<std::unique_ptr<Node>> open(NodeOptions options, StateMachine& state);
 
