@@ -49,24 +49,20 @@ Result<std::string> find_undeleted_key(FileSystem& fs, const DataDir& dir,
 
 /// The last entry that adds or removes each lease, user and role.
 struct LastMentions {
+  using enum BucketId;
   struct Mention {
     raft::Index index;
     bool adds = false;
     std::string name;  ///< for the message
   };
 
-  void note(BucketId bucket, std::string key, bool adds, std::string name) {
-    by_record[{bucket, std::move(key)}] = {index, adds, std::move(name)};
-  }
   void note_lease(std::int64_t id, bool adds) {
-    note(BucketId::kLease, schema::lease_key(id), adds,
-         fmt::format("the lease {:x}", static_cast<std::uint64_t>(id)));
+    by_record[{kLease, schema::lease_key(id)}] = {
+        index, adds, fmt::format("the lease {:x}", static_cast<std::uint64_t>(id))};
   }
-  void note_user(const std::string& name, bool adds) {
-    if (!name.empty()) note(BucketId::kAuthUsers, name, adds, "the user " + truss::quoted(name));
-  }
-  void note_role(const std::string& name, bool adds) {
-    if (!name.empty()) note(BucketId::kAuthRoles, name, adds, "the role " + truss::quoted(name));
+  void note(BucketId bucket, const std::string& name, bool adds) {
+    const char* kind = bucket == kAuthUsers ? "the user " : "the role ";
+    if (!name.empty()) by_record[{bucket, name}] = {index, adds, kind + truss::quoted(name)};
   }
 
   void operator()(const apply::LeaseGrantRequest& op) {
@@ -81,12 +77,12 @@ struct LastMentions {
   void operator()(const auth::DisableRequest&) { has_auth = true; }
   void operator()(const auth::UserAddRequest& op) {
     // An entry with an unusable password fails, so only a user without one is certain.
-    if (op.no_password) return note_user(op.name, true);
-    by_record.erase({BucketId::kAuthUsers, op.name});
+    if (op.no_password) return note(kAuthUsers, op.name, true);
+    by_record.erase({kAuthUsers, op.name});
   }
-  void operator()(const auth::UserDeleteRequest& op) { note_user(op.name, false); }
-  void operator()(const auth::RoleAddRequest& op) { note_role(op.name, true); }
-  void operator()(const auth::RoleDeleteRequest& op) { note_role(op.name, false); }
+  void operator()(const auth::UserDeleteRequest& op) { note(kAuthUsers, op.name, false); }
+  void operator()(const auth::RoleAddRequest& op) { note(kAuthRoles, op.name, true); }
+  void operator()(const auth::RoleDeleteRequest& op) { note(kAuthRoles, op.name, false); }
   void operator()(const auto&) {}
 
   raft::Index index{};       ///< of the entry that is being visited

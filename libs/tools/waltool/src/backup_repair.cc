@@ -19,8 +19,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 constexpr std::uint64_t kSmallestPageBytes = 512;
 
 /// Shows the backup in the place of the member's database, so that the checks of `walctl fsck` can

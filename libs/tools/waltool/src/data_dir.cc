@@ -73,8 +73,8 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
                                       : std::move(member.wal),
               std::move(member.snap), std::move(member.db)};
   out.member = parent_path(out.snap.empty() ? out.wal : out.snap);
+  const std::string inner = DataDir::at(dir).member;
   if (out.snap.empty() && !wal_dir.empty() && !wal::has_wal(fs, dir)) {
-    const std::string inner = DataDir::at(dir).member;
     out.member =
         exists(fs, inner) || !exists(fs, DataDir::in_member(dir).wal_location()) ? inner : dir;
   }
@@ -98,7 +98,6 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   if (!wal_dir.empty())
     what =
         wal_dir + ": no write-ahead log found in this directory; check that its volume is mounted";
-  const std::string inner = DataDir::at(dir).member;
   if (wal::has_wal(fs, DataDir::at(inner).wal))
     return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner,
                 tool::suggest({"walctl", "fsck", inner}));

@@ -10,8 +10,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 /// Entry number `record` of the log cut it back to before `index`.
 struct Cut {
   std::uint64_t record = 0;

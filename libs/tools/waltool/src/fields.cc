@@ -1,5 +1,6 @@
 #include "truss/waltool/fields.h"
 
+#include <absl/strings/escaping.h>
 #include <google/protobuf/text_format.h>
 
 #include <algorithm>
@@ -52,17 +53,13 @@ struct Item {
   const Message& message;
   const FieldDescriptor* field;
   int at;
+  mutable std::string scratch{};  ///< holds a text that protobuf keeps in another form
 
-  /// A copy is made where protobuf keeps the text in another form, and lives in `scratch` then.
-  const std::string& bytes(std::string& scratch) const {
+  const std::string& bytes() const {
     const Reflection& reflection = *message.GetReflection();
     return field->is_repeated()
                ? reflection.GetRepeatedStringReference(message, field, at, &scratch)
                : reflection.GetStringReference(message, field, &scratch);
-  }
-  std::string bytes() const {
-    std::string scratch;
-    return bytes(scratch);
   }
   const Message& inner() const {
     const Reflection& reflection = *message.GetReflection();
@@ -84,24 +81,11 @@ void each_item(const Message& message, const FieldDescriptor* field, const Each&
   for (int i = 0; i < count; ++i) each(Item{message, field, i});
 }
 
-void append_escaped(std::string& out, char c) {
-  constexpr ByteView kEscaped = "\n\r\t\"\\";
-  constexpr ByteView kLetters = "nrt\"\\";
-  if (const std::size_t at = kEscaped.find(c); at != ByteView::npos) {
-    out += {'\\', kLetters[at]};
-    return;
-  }
-  if (c >= ' ' && c < 0x7f) return out.push_back(c);
-  const auto digit = [c](int shift) {
-    return static_cast<char>('0' + (static_cast<unsigned char>(c) >> shift & 7));
-  };
-  const char octal[] = {'\\', digit(6), digit(3), digit(0)};
-  out.append(octal, sizeof octal);
-}
-
 /// *Source:* gogo/protobuf's text form, which etcd's tools print.
 void append_quoted(std::string& out, ByteView bytes) {
-  static const EscapeTable kEscapes(append_escaped);
+  static const EscapeTable kEscapes([](std::string& text, char c) {
+    text += c == '\'' ? "'" : absl::CEscape({&c, 1});
+  });
   kEscapes.append(out += '"', bytes);
   out += '"';
 }
@@ -122,8 +106,7 @@ void append_item(std::string& out, const Item& item, Values values) {
   } else if (is_value(name) && values == Values::kHidden) {
     out += tool::hidden_value(item.bytes());
   } else {
-    std::string scratch;
-    append_quoted(out, item.bytes(scratch));
+    append_quoted(out, item.bytes());
   }
   out += ' ';
 }

@@ -15,8 +15,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-using raft::SnapshotMark;
 using Plan = std::optional<RepairPlan>;
 
 Plan plan_if(bool applies, RepairKind kind, Index last = {}) {

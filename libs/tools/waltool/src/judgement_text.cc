@@ -6,8 +6,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 class Explanation {
  public:
   Explanation(const Ledger& ledger, Judgement& out) : e_(ledger.e), from_(ledger), out_(out) {}

@@ -12,9 +12,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-using raft::SnapshotMark;
-
 /// One flipped bit cannot hide both the type of an entry and the address in it.
 bool may_hide_addition(const Fault& fault, const cluster::Member& member) {
   const auto names_it = [&](const std::string& url) {

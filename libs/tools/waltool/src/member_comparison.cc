@@ -15,8 +15,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 /// Holds a checksum for each entry of a WAL. The checksum of a missing entry is 0.
 struct EntrySums {
   Index first{};

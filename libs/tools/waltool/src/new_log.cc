@@ -8,8 +8,6 @@
 
 namespace truss::waltool {
 
-using raft::Index;
-
 Result<LogLock> LogLock::take(FileSystem& fs, const DataDir& dir) {
   LogLock out;
   TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));

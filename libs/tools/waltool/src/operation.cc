@@ -134,13 +134,13 @@ struct Describer {
     out.detail = std::visit([](const auto& one) { return grant_of(one); }, request);
   }
   void operator()(const apply::ClusterVersionSet& request) const {
-    of_cluster(apply::Op::kClusterVersionSet, request.version);
+    named(OperationKind::kCluster, apply::Op::kClusterVersionSet, request.version);
   }
   void operator()(const apply::MemberAttributesSet&) const {
-    of_cluster(apply::Op::kMemberAttributesSet, {});
+    named(OperationKind::kCluster, apply::Op::kMemberAttributesSet);
   }
   void operator()(const apply::DowngradeInfoSet&) const {
-    of_cluster(apply::Op::kDowngradeInfoSet, {});
+    named(OperationKind::kCluster, apply::Op::kDowngradeInfoSet);
   }
   void operator()(const apply::NoChange& request) const {
     if (request.field != apply::NoChange::kRangeField) {
@@ -170,15 +170,12 @@ struct Describer {
     out.touches.push_back(touch);
     set(touch.kind, touch_text(touch));
   }
-  void named(OperationKind kind, std::uint32_t field, ByteView subject) const {
+  void named(OperationKind kind, auto field, ByteView subject = {}) const {
     const auto* known =
         etcdserverpb::InternalRaftRequest::descriptor()->FindFieldByNumber(static_cast<int>(field));
     if (known == nullptr) return;
     out.name = known->name();
     set(kind, out.name + (subject.empty() ? "" : " " + truss::quoted(subject)));
-  }
-  void of_cluster(apply::Op op, ByteView subject) const {
-    named(OperationKind::kCluster, static_cast<std::uint32_t>(op), subject);
   }
 
   Operation& out;

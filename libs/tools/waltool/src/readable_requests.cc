@@ -15,11 +15,7 @@ display::Branch ReadableRequests::branch_of(const LogEntry& entry) {
     effects_ = std::move(effects).value_or(EntryEffects());
   }
   const auto found = effects_->find(entry.index);
-  if (found == effects_->end()) return Branch::kUnknown;
-  const EntryEffect& effect = found->second;
-  if (effect.rejected) return Branch::kRejected;
-  if (!effect.succeeded) return Branch::kUnknown;
-  return *effect.succeeded ? Branch::kThen : Branch::kElse;
+  return found == effects_->end() ? Branch::kUnknown : found->second.branch;
 }
 
 bool ReadableRequests::is_committed(const LogEntry& entry) {

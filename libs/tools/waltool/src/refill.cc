@@ -15,8 +15,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 /// Everything that some requests may have written, in any branch.
 struct KeysOfWrites {
   const history::Keys& known;

@@ -22,9 +22,9 @@
 namespace truss::waltool {
 namespace {
 
+using cluster::id_text;
 using datadir::is_sealed;
 using datadir::kSealedSegment;
-using raft::Index;
 
 // A log without much to come: what a start appends makes its file longer.
 constexpr std::uint64_t kSegmentBytes = 64 << 10;
@@ -32,8 +32,6 @@ constexpr std::uint64_t kMaxUndoBytes = 16 << 20;
 constexpr const char* kOpen = "0000000000000000-0000000000000000.wal";
 
 std::string base_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
-
-std::string hex_id(std::uint64_t id) { return schema::member_key(id); }
 
 /// `dir`'s first segment trades its name for one that no start opens, or back.
 Result<> rename_first(FileSystem& fs, const std::string& dir, const char* from, const char* to) {
@@ -273,9 +271,6 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
   plan.state.vote = raft::kNoNode;
   plan.state.commit =
       std::clamp(std::max(evidence.state.commit, judgement.committed), plan.base.index, plan.last);
-  for (const ConfChangeAt& change : evidence.conf_changes)
-    if (change.index > plan.base.index && change.index <= plan.last)
-      plan.dropped_changes.push_back(change.index);
   return plan;
 }
 
@@ -288,9 +283,8 @@ Result<std::string> content_id(FileSystem& fs, const Evidence& evidence) {
     return Result<>();
   }));
   const wal::Identity& was = evidence.identity.value();
-  return hex_id(was.cluster_id) + "-" + hex_id(was.node_id.value()) + "-" +
-         number(evidence.applied()) + "-" + hex_id(evidence.segments.back().end_crc) + "-" +
-         hex_id(crc);
+  return id_text(was.cluster_id) + "-" + id_text(was.node_id) + "-" + number(evidence.applied()) +
+         "-" + id_text(evidence.segments.back().end_crc) + "-" + id_text(crc);
 }
 
 Result<> check_remember(const Services& env, const Evidence& evidence, const NewCluster& cluster) {
@@ -302,11 +296,11 @@ Result<> check_remember(const Services& env, const Evidence& evidence, const New
   };
   if (evidence.identity->cluster_id == cluster.id)
     return reused("the new cluster would get the same ID as the current one (" +
-                  hex_id(cluster.id) + ")");
+                  id_text(cluster.id) + ")");
   for (const cluster::Member& member : cluster.members) {
     const std::uint64_t id = member.id.value();
     if (evidence.db->find_member(id) != nullptr || evidence.db->has_removed(id))
-      return reused("member ID " + hex_id(id) +
+      return reused("member ID " + id_text(id) +
                     " would be given to a new member, but the old cluster already used that ID");
   }
   return env.names.check_exchangeable(evidence.paths.wal);
@@ -317,21 +311,22 @@ std::vector<std::string> remember_steps(const Evidence& evidence, const Remember
   const DataDir& dir = evidence.paths;
   std::vector<std::string> out;
   const std::string members = join_words(cluster.members, ", ", [](const cluster::Member& member) {
-    return member.name + " (" + hex_id(member.id.value()) + ")";
+    return member.name + " (" + id_text(member.id) + ")";
   });
-  out.push_back("this directory becomes member " + hex_id(cluster.self.value()) +
-                " of the new cluster " + hex_id(cluster.id) + ", whose members are: " + members);
+  out.push_back("this directory becomes member " + id_text(cluster.self) + " of the new cluster " +
+                id_text(cluster.id) + ", whose members are: " + members);
   if (evidence.identity)
-    out.push_back("members of the old cluster " + hex_id(evidence.identity->cluster_id) +
+    out.push_back("members of the old cluster " + id_text(evidence.identity->cluster_id) +
                   " cannot communicate with the new cluster");
   if (plan.bump_revision > 0)
     out.emplace_back("apply all WAL entries to a copy of the database, and raise its revision");
   out.push_back("write " + dir.remember_undo());
   out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
                 number(plan.last) + "), and keep the old WAL as " + dir.wal + ".remembered.N");
-  for (const Index index : plan.dropped_changes)
-    out.push_back("replace the membership change in entry " + number(index) +
-                  " with an empty entry");
+  for (const auto& [index, change] : evidence.conf_changes)
+    if (index > plan.base.index && index <= plan.last)
+      out.push_back("replace the membership change in entry " + number(index) +
+                    " with an empty entry");
   out.push_back("write " + snap_path(dir, plan.base));
   out.push_back(plan.bump_revision > 0
                     ? "replace " + dir.db + " with the copy, which has the new member list"
@@ -391,8 +386,8 @@ Result<std::vector<std::string>> undo_remember(const Services& env, const DataDi
   TRUSS_TRY(remove_new_db(fs, dir));
   TRUSS_TRY(fs.remove(undo_file));
   TRUSS_TRY(fs.sync_dir(parent_path(undo_file)));
-  return std::vector<std::string>{"this directory is member " + hex_id(undo.was.node_id.value()) +
-                                  " of cluster " + hex_id(undo.was.cluster_id) + " again"};
+  return std::vector<std::string>{"this directory is member " + id_text(undo.was.node_id) +
+                                  " of cluster " + id_text(undo.was.cluster_id) + " again"};
 }
 
 }  // namespace truss::waltool

@@ -4,7 +4,6 @@
 
 #include "number.h"
 #include "truss/apply/log_request.h"
-#include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/state_file.h"
 #include "truss/wal/maintenance.h"
@@ -28,13 +27,11 @@ bool has_entries_of_application(FileSystem& fs, const std::string& dir) {
   constexpr int kSampledEntries = 64;
   int sampled = 0, of_etcd = 0;
   const auto sample = [&](const ScannedRecord& scanned) {
-    if (sampled == kSampledEntries || scanned.record.type != wal::RecordType::kEntry ||
-        scanned.trust != wal::inspect::Trust::kGood)
-      return;
-    const auto entry = raft::decode_entry(scanned.record.data);
+    if (sampled == kSampledEntries || scanned.trust != Trust::kGood) return;
+    const auto entry = entry_in(scanned.record);
     if (!entry || entry->type != raft::EntryType::kNormal || entry->data.empty()) return;
     ++sampled;
-    of_etcd += is_request_of_etcd(entry->data.view()) ? 1 : 0;
+    of_etcd += is_request_of_etcd(entry->data) ? 1 : 0;
   };
   for (const auto& name : segments_of(fs, dir).value_or(std::vector<wal::SegmentName>())) {
     if (!scan(fs, dir, {name}, {sample, [](const Fault&) {}, {}}) || sampled > 0) break;

@@ -16,15 +16,18 @@
 namespace truss::waltool {
 namespace {
 
+using display::Branch;
+
 /// Describes a request that left the database at `revision`.
-EntryEffect effect_without_revision(const history::History& past, const history::Request& request,
-                                    std::int64_t revision) {
+Branch branch_without_revision(const history::History& past, const history::Request& request,
+                               std::int64_t revision) {
   const std::optional<bool> success = past.succeeds(request, revision);
   const bool rejected = std::ranges::any_of(request.steps(), [&](const history::Step& step) {
     return step.kind == history::Step::Kind::kPut && !step.nested && success == step.on_success;
   });
-  const bool ran = request.conditional() && !rejected && !request.under_alarm;
-  return {0, ran ? success : std::nullopt, rejected};
+  if (rejected) return Branch::kRejected;
+  if (!request.conditional() || request.under_alarm || !success) return Branch::kUnknown;
+  return *success ? Branch::kThen : Branch::kElse;
 }
 
 /// Applies the committed entries to the new database `path`, and returns the entry that creates
@@ -162,7 +165,7 @@ Result<EntryEffects> entry_effects(FileSystem& fs, const DataDir& dir) {
   const auto add_idle = [&](std::int64_t revision, std::ptrdiff_t end) {
     for (std::ptrdiff_t n = previous.last + 1; previous.revision == revision && n < end; ++n) {
       const history::Request& request = past.requests[static_cast<std::size_t>(n)];
-      out[request.index] = effect_without_revision(past, request, revision);
+      out[request.index] = {0, branch_without_revision(past, request, revision)};
     }
   };
   for (const history::Origin& origin : matching.origins()) {
@@ -175,7 +178,7 @@ Result<EntryEffects> entry_effects(FileSystem& fs, const DataDir& dir) {
     const auto records = past.records_of(origin.revision);
     const bool success = matching.fits(request, true, records);
     if (request.conditional() && success != matching.fits(request, false, records))
-      effect.succeeded = success;
+      effect.branch = success ? Branch::kThen : Branch::kElse;
   }
   add_idle(past.revision, std::ssize(past.requests));
   return out;

@@ -13,8 +13,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 /// Entries (from, to] as words.
 std::string entries_text(Index from, Index to) {
   return "entries " + number(from + 1) + " to " + number(to);

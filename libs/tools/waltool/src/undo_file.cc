@@ -87,11 +87,8 @@ Result<UndoFile> decode_undo(ByteView text) {
   if (text.substr(last + 1) != "crc " + hex_text(crc32c(checked)) + "\n")
     return damaged("its contents do not match its CRC");
   UndoFile out;
-  for (std::size_t at = kFirstLine.size(); at < checked.size();) {
-    const std::size_t end = checked.find('\n', at);
-    TRUSS_TRY(take_line(checked.substr(at, end - at), out));
-    at = end + 1;
-  }
+  const std::vector<std::string> lines = split(text.substr(0, last), '\n');
+  for (const std::string& line : std::span(lines).subspan(1)) TRUSS_TRY(take_line(line, out));
   if (out.kept.empty() || out.kept.find('/') != std::string::npos)
     return damaged("it does not name the directory of the old WAL");
   return out;

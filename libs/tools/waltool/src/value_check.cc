@@ -9,6 +9,7 @@
 #include "db_against_log.h"
 #include "history/matching.h"
 #include "truss/schema/key_value.h"
+#include "truss/tool/report.h"
 
 // compare_values() pairs each stored value with a put in the WAL that has the same key and digest.
 // A record without such a put is wrong if the WAL covers its revision and an unused put resembles
@@ -130,28 +131,24 @@ Result<std::vector<WrongRecord>> find_wrong_metadata(FileSystem& fs, const DataD
         leases.emplace(step.key, step.number);
   }
   std::vector<const history::Record*> wrong;
-  std::vector<history::KeyId> named;
   for (history::KeyId key = 0; key < past.keys.fingerprints.size(); ++key) {
     const history::Record* previous = nullptr;
     for (const std::uint32_t n : past.records_by_key[key]) {
       const history::Record& record = past.records[n];
       const std::int64_t lease = past.fields_of(record).lease;
       const bool known_lease = lease == 0 || leases.contains({key, lease});
-      if (!record.tombstone && !(known_lease && continues_key(past, record, previous))) {
+      if (!record.tombstone && !(known_lease && continues_key(past, record, previous)))
         wrong.push_back(&record);
-        named.push_back(key);
-      }
       previous = &record;
     }
   }
   std::ranges::sort(wrong);
+  const auto named = tool::each(wrong, &history::Record::key);
   TRUSS_ASSIGN(const history::KeyNames names, history::read_names(fs, dir, past.keys, named));
-  std::vector<WrongRecord> out;
-  for (const history::Record* record : wrong) {
+  return tool::each(wrong, [&](const history::Record* record) {
     const std::string name(names[record->key]);
-    out.push_back({name, record->revision, name});
-  }
-  return out;
+    return WrongRecord{name, record->revision, name};
+  });
 }
 
 }  // namespace

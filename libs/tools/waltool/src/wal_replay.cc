@@ -22,7 +22,6 @@ namespace truss::waltool {
 namespace {
 
 using history::Link;
-using raft::Index;
 
 /// A summary of one range of consecutive, readable WAL entries.
 struct ReadableRange {

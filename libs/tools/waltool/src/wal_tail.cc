@@ -12,8 +12,6 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
 /// Returns the last of the intact entries up to `intact` that is known to be committed.
 Index proven_commit(const Evidence& e, Index intact) {
   // After a fault, the commit index may come from the sync record. It then says nothing about the

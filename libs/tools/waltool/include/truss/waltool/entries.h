@@ -13,6 +13,8 @@ namespace truss::waltool {
 
 /// `walctl` reads a corrupt WAL with the same code as a member that repairs itself.
 using namespace wal::inspect;
+using raft::Index;
+using raft::SnapshotMark;
 
 class LogCoverage;
 

@@ -21,13 +21,11 @@ struct NewCluster {
   std::vector<cluster::Member> members{};  ///< all vote; ids ascending
 };
 
-/// How the log goes on.
+/// How the log goes on. Membership changes among the entries kept become empty entries.
 struct RememberPlan {
   raft::SnapshotMark base;  ///< the snapshot that the new log begins with
   raft::Index last;         ///< last entry kept; those that were never committed stay too
   raft::HardState state;    ///< without a vote: it was for a member of another cluster
-  /// Membership changes among the entries kept: they become empty entries.
-  std::vector<raft::Index> dropped_changes;
   /// If this is not 0, a copy of the database applies all entries, gets this much added to its
   /// revision, and replaces the database. `base` is then the last entry.
   std::uint64_t bump_revision = 0;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "truss/display/transaction.h"
 #include "truss/waltool/entries.h"
 
 /// Relates WAL entries, which have no revision numbers, to the revisions in the member's database.
@@ -15,9 +16,9 @@ namespace truss::waltool {
 
 /// What applying an entry did.
 struct EntryEffect {
-  std::int64_t revision = 0;        ///< the revision that it created, or 0 if it changed no key
-  std::optional<bool> succeeded{};  ///< of a transaction with compares, the branch that ran
-  bool rejected = false;            ///< it is known to have failed, for example during an alarm
+  std::int64_t revision = 0;  ///< the revision that it created, or 0 if it changed no key
+  /// kRejected for any entry that is known to have failed, for example during an alarm.
+  display::Branch branch = display::Branch::kUnknown;
 };
 using EntryEffects = std::map<raft::Index, EntryEffect>;
 
