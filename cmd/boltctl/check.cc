@@ -11,7 +11,7 @@
 #include "truss/bolt/walk.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/next.h"
-#include "truss/waltool/situation.h"
+#include "truss/waltool/advice.h"
 
 namespace truss::boltctl {
 namespace {

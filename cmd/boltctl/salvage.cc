@@ -26,9 +26,9 @@
 #include "truss/tool/next.h"
 #include "truss/tool/size_option.h"
 #include "truss/wal/segment.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/salvage_mark.h"
-#include "truss/waltool/situation.h"
 #include "truss/waltool/wal_tail.h"
 
 namespace truss::boltctl {

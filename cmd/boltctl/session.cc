@@ -8,8 +8,8 @@
 #include "truss/schema/readable.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/input_kind.h"
-#include "truss/waltool/situation.h"
 #include "truss/waltool/wal_tail.h"
 
 namespace truss::boltctl {

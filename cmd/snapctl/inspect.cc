@@ -18,8 +18,8 @@
 #include "truss/tool/next.h"
 #include "truss/tool/program_names.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/input_kind.h"
-#include "truss/waltool/situation.h"
 
 namespace truss::snapctl {
 namespace {

@@ -9,8 +9,8 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/input_kind.h"
-#include "truss/waltool/situation.h"
 
 namespace truss::snapctl {
 

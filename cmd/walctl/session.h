@@ -9,11 +9,11 @@
 #include "truss/tool/report.h"
 #include "truss/tool/session.h"
 #include "truss/tool/values.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/data_dir.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/judge.h"
-#include "truss/waltool/situation.h"
 
 namespace truss::walctl {
 

@@ -1,17 +1,14 @@
 truss_library(waltool
   SOURCES
     src/history_match.cc
-    src/backup_history.cc
     src/data_dir.cc
     src/database.cc
-    src/db_against_log.cc
     src/member_comparison.cc
     src/db_examination.cc
     src/entries.cc
     src/evidence.cc
     src/fields.cc
     src/judge.cc
-    src/member_drift.cc
     src/migrate.cc
     src/new_log.cc
     src/operation.cc
@@ -21,7 +18,6 @@ truss_library(waltool
     src/ledger.cc
     src/revisions.cc
     src/survey.cc
-    src/undo_file.cc
     src/output_path.cc
     src/wal_replay.cc
     src/wal_tail.cc
@@ -32,7 +28,6 @@ truss_library(waltool
     src/value_check.cc
     src/advice.cc
     src/backup_repair.cc
-    src/free_space.cc
     src/known_members.cc
     src/member_start.cc
     src/situation.cc

@@ -5,9 +5,9 @@
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/wal/segment.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/replica_dir.h"
-#include "truss/waltool/situation.h"
 
 namespace truss::waltool {
 

@@ -1,9 +1,8 @@
-#include "truss/waltool/situation.h"
-
 #include <algorithm>
 
 #include "truss/tool/next.h"
 #include "truss/tool/piped_input.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/backup_repair.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/repair.h"

@@ -6,7 +6,6 @@
 #include <map>
 #include <utility>
 
-#include "db_against_log.h"
 #include "history/matching.h"
 #include "truss/schema/key_value.h"
 #include "truss/tool/report.h"

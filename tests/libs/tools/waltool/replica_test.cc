@@ -1,8 +1,8 @@
 #include "../../replica/sim_counter.h"
+#include "truss/waltool/advice.h"
 #include "truss/waltool/directory.h"
 #include "truss/waltool/input_kind.h"
 #include "truss/waltool/judge.h"
-#include "truss/waltool/situation.h"
 
 namespace truss::waltool {
 namespace {

@@ -6,10 +6,13 @@
 #include <vector>
 
 #include "truss/common/error.h"
+#include "truss/common/file_system.h"
 #include "truss/waltool/known_members.h"
 
-/// What `walctl`, `boltctl` and `snapctl` advise for damaged data. situation.h collects the input.
+/// What `walctl`, `boltctl` and `snapctl` advise for damaged data.
 namespace truss::waltool {
+
+struct Judgement;
 
 /// What a command has found or done.
 enum class Finding : std::uint8_t {
@@ -93,5 +96,28 @@ struct Advice {
 /// Returns the steps that get the member running again with the least data loss. Does no I/O.
 /// `next` creates a new cluster only from a member without peers, and keeps its name and peer URLs.
 Advice advise(const Situation& situation);
+
+// The following functions collect what advise() needs to know. They take no lock and write nothing.
+// A file that they cannot read makes the advice more cautious.
+
+/// The operator's arguments.
+struct GivenPaths {
+  std::string path;  ///< a data directory, a part of one, or any database file
+  std::string wal_dir{};
+};
+
+/// Returns the situation after a verdict.
+Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& evidence,
+                       const Judgement& judgement);
+
+/// Returns the situation after another finding, and reads the membership if that matters. A corrupt
+/// file that is a member's database becomes Finding::kUnjudged.
+/// \param salvaged  the result of a salvage, which may have the only readable list of members
+Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
+                       const std::string& salvaged = "");
+
+inline Advice advice_for_corrupt_file(FileSystem& fs, const std::string& path) {
+  return advise(situation_of(fs, {path}, Finding::kCorruptFile));
+}
 
 }  // namespace truss::waltool

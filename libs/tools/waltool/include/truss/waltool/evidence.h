@@ -166,10 +166,6 @@ struct Evidence : recovery::StoredFiles {
   }
 };
 
-/// Checks the volumes of the WAL and of the database. It skips read-only volumes, volumes that
-/// report no size, and simulated file systems. It does not see the quota of a user.
-std::vector<FullVolume> find_full_volumes(FileSystem& fs, const Evidence& evidence);
-
 /// Fails with kFailedPrecondition and the member's advice if Evidence::holds_lost_writes().
 Result<> check_no_lost_commit(const Evidence& evidence);
 

@@ -6,7 +6,7 @@
 
 #include "truss/raft/snapshot_mark.h"
 #include "truss/waltool/evidence.h"
-#include "truss/waltool/member_drift.h"
+#include "truss/waltool/known_members.h"
 
 /// The verdict on a member's files: log, `.snap` files and db together, as etcd opens them. Pure:
 /// the same evidence gives the same verdict.

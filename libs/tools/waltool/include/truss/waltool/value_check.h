@@ -8,6 +8,10 @@
 
 namespace truss::waltool {
 
+namespace history {
+struct History;
+}
+
 /// A record that differs from the put that created it.
 struct WrongRecord {
   std::string key;
@@ -39,6 +43,8 @@ struct ValueCheck {
 /// its revision and no put accounts for it, whether or not that put took effect. Takes no lock, and
 /// holds about 100 bytes for each of the WAL's writes in memory. *Errors:* kCorruption; I/O.
 Result<ValueCheck> compare_values(FileSystem& fs, const Evidence& evidence);
+/// Does the same on the History that was read from `dir`.
+Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const history::History& past);
 
 /// Gives each record with a known `entry` the logged value, in the file `dir.db`, and removes it
 /// from `wrong`. *Errors:* kCorruption; I/O. *Durability:* the changes are on disk.
