@@ -290,6 +290,19 @@ def test_stalled_replays_do_not_reorder_live_watches(lab):
         assert [revisions(reader.must(stream)) for _ in puts] == written
 
 
+@pytest.mark.parametrize("protocol", ["grpc", "http"])
+def test_large_uploads_that_have_begun_do_not_crowd_out_a_smaller_one(lab, protocol):
+    mix = Mix(lab, 64 * MIB, random.Random(1))
+    client = mix.dial().widen_windows()
+    for _ in range(250):
+        if protocol == "grpc":
+            mix.stall("127.0.0.1", PUT, put(b"unfinished", 1_000_000), missing=750_000)
+        else:
+            offer(mix.connect(), head("/v3/kv/put", {"Content-Length": 1_000_000}) + b" " * 250_000)
+    wait_for(lambda: mix.member.metrics()["truss_memory_rejections_total"] > 0, "the uploads to fill the memory")
+    client.must(client.start(PUT, put(b"ordinary", 300_000)))
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + 30))
 def test_seeded_mix(lab, seed):

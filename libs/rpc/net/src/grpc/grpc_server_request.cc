@@ -40,16 +40,17 @@ std::size_t head_weight(const CallState& call) {
 
 }  // namespace
 
-bool GrpcServerSession::hold(Http2Stream& stream, std::size_t body_bytes) {
+bool GrpcServerSession::hold(Http2Stream& stream, std::size_t body_bytes,
+                             std::size_t missing_bytes) {
   CallState& call = call_of(stream);
   if (call.charged_bytes == 0) call.moved_at = now_;
-  return account_.hold(call.request_share, head_weight(call) + body_bytes);
+  return account_.hold(call.request_share, head_weight(call) + body_bytes, missing_bytes);
 }
 
 /// Returns false, and resets the stream, if the head exceeds the budget. Responding with a status
 /// would keep the call in memory for longer.
 bool GrpcServerSession::hold_head(CallState& call) {
-  if (hold(call, 0)) return true;
+  if (hold(call, 0, 0)) return true;
   call.head.complete = call.answered = true;
   call.headers.clear();
   http2_.reset(call, Http2Code::kEnhanceYourCalm);
@@ -60,7 +61,7 @@ bool GrpcServerSession::hold_head(CallState& call) {
 void GrpcServerSession::hold_messages(CallState& call) {
   if (!call.answered) {
     const std::size_t bytes = call.deframer.buffered_bytes() + call.held.size();
-    if (hold(call, bytes)) return;
+    if (hold(call, bytes, call.deframer.message_bytes() - call.deframer.buffered_bytes())) return;
     fail_call(
         call,
         {Code::kResourceExhausted,
@@ -70,7 +71,7 @@ void GrpcServerSession::hold_messages(CallState& call) {
              : "grpc: the server's memory budget for unfinished requests is exhausted; try again"});
   }
   drop_messages(call);
-  (void)hold(call, 0);
+  (void)hold(call, 0, 0);
 }
 
 void GrpcServerSession::on_header(Http2Stream& stream, std::string_view name,
@@ -293,7 +294,7 @@ void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
   // kOpenCallBytes, the estimate for any call, covers the smallest requests.
   if (message.size() > kOpenCallBytes) {
     const std::size_t bytes = message.size();
-    (void)hold(call, 0);  // The request is no longer unfinished.
+    (void)hold(call, 0, 0);  // The request is no longer unfinished.
     if (!call_memory_.grow_to(call_bytes() + bytes))
       return fail_call(call, call_memory_.rejection());
     call.request_memory = bytes;

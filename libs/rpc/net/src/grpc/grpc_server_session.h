@@ -77,7 +77,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Http2Session& http2() override { return http2_; }
   bool reply_room(Http2Stream& stream, std::size_t bytes) const override;
   void weigh(Http2Stream& stream) override { weigh(call_of(stream)); }
-  bool hold(Http2Stream& stream, std::size_t body_bytes) override;
+  bool hold(Http2Stream& stream, std::size_t body_bytes, std::size_t missing_bytes) override;
   void changed() override { owner_.session_changed(); }
   bool is_web(const CallState& call) const;
   void open_web(CallState& call);

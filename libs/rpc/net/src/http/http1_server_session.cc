@@ -62,7 +62,7 @@ Result<void> Http1ServerSession::receive(ByteView bytes) {
 void Http1ServerSession::hold_request() {
   std::size_t bytes = parser_.head_bytes() + request_.body.size() + waiting_.size();
   if (current_ != nullptr) bytes += current_->held_by_handler.load();
-  if (!closing_ && account_.hold(request_share_, bytes)) return;
+  if (!closing_ && account_.hold(request_share_, bytes, missing_body_bytes(request_))) return;
   refuse({Code::kUnavailable, "the server's memory budget for unfinished requests is exhausted"});
   // The connection lingers for a while, and nothing is counted for it any more.
   parser_.abandon();

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "http/request_account.h"
 #include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
@@ -75,7 +76,8 @@ void Http2Exchange::data(ByteView bytes) {
 /// fit.
 void Http2Exchange::hold_body() {
   const std::size_t own = dispatched_ ? 0 : request_.body.size();
-  if (answered_ || home_.hold(stream_, own + state_->held_by_handler.load())) return;
+  const std::size_t missing = dispatched_ ? 0 : missing_body_bytes(request_);
+  if (answered_ || home_.hold(stream_, own + state_->held_by_handler.load(), missing)) return;
   dispatched_ = true;  // prevents the request from reaching a handler
   std::string().swap(request_.body);
   reset(Http2Code::kEnhanceYourCalm);

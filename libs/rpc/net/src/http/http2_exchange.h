@@ -22,9 +22,9 @@ class Http2ExchangeOwner {
   virtual bool reply_room(Http2Stream& stream, std::size_t bytes) const = 0;
   /// Updates the memory accounting after the amount of data queued on `stream` has changed.
   virtual void weigh(Http2Stream& stream) = 0;
-  /// Records that the request on `stream` now holds `body_bytes` in addition to its header. Returns
-  /// false if that exceeds the memory budget.
-  virtual bool hold(Http2Stream& stream, std::size_t body_bytes) = 0;
+  /// Records that the request on `stream` now holds `body_bytes` in addition to its header, and
+  /// has announced `missing_bytes` more. Returns false if that exceeds the memory budget.
+  virtual bool hold(Http2Stream& stream, std::size_t body_bytes, std::size_t missing_bytes) = 0;
   /// Tells the session that it may have new output to send.
   virtual void changed() = 0;
 };

@@ -5,6 +5,7 @@
 #include <cstddef>
 
 #include "http/service_table.h"
+#include "truss/common/parse_number.h"
 #include "truss/net/server.h"
 
 namespace truss::net {
@@ -12,6 +13,12 @@ namespace truss::net {
 /// A connection's calls are charged to the MemoryAccount in steps of this size, so typical calls
 /// take no lock. The uncharged rest must be small, because there can be thousands of connections.
 inline constexpr std::size_t kCallStepBytes = 16u << 10;
+
+/// Returns how much of the announced body has not arrived, or 0 if there is no announcement.
+inline std::size_t missing_body_bytes(const HttpRequest& request) {
+  const auto length = parse_number<std::size_t>(request.header("content-length")).value_or(0);
+  return length - std::min(length, request.body.size());
+}
 
 /// Accounts for the memory held by one connection's unfinished requests. Each connection has a
 /// small allowance of its own, and borrows anything beyond that from a budget shared by the whole
@@ -27,9 +34,10 @@ class RequestAccount {
         charge_(table.memory(), MemoryAccount::Kind::kCalls, address, kCallStepBytes) {}
 
   /// Sets `share`, the memory accounted to one request, to `bytes`. Returns false and changes
-  /// nothing if that would exceed a limit.
-  [[nodiscard]] bool hold(std::size_t& share, std::size_t bytes) {
+  /// nothing if that would exceed a limit. The request has announced `missing_bytes` more.
+  [[nodiscard]] bool hold(std::size_t& share, std::size_t bytes, std::size_t missing_bytes = 0) {
     if (exceeds_connection(share, bytes)) return false;
+    charge_.announce(std::min<std::size_t>(missing_bytes, options_.max_buffered_request_bytes));
     const std::size_t held = held_ - share + bytes;
     const std::size_t needed = held / kStepBytes * kStepBytes;  // the rest is the allowance
     if (held > held_ && !grow(held, needed - borrowed_)) return false;

@@ -45,6 +45,15 @@ std::uint64_t value_of(const Map& totals, const std::string& name) {
   return total == totals.end() ? 0 : total->second;
 }
 
+/// `change` may have wrapped around.
+template <class Map>
+void add_to(Map& totals, const std::string& name, std::uint64_t change) {
+  if (change == 0) return;
+  const auto total = totals.try_emplace(name, 0).first;
+  total->second += change;
+  if (total->second == 0) totals.erase(total);
+}
+
 /// Values above `most` do not count.
 template <class Map>
 std::uint64_t sum_of_values(const Map& totals, std::uint64_t most = UINT64_MAX) {
@@ -210,8 +219,14 @@ Holdings MemoryAccount::holdings_of(const Charge& charge, std::size_t growth, bo
   // The connections of a Unix socket count as one, so they cannot be compared.
   if (!is_new && names_one_connection(charge.address_)) {
     const std::uint64_t for_other_hosts = holdings.are_calls ? 0 : host / kHeldPerByteForOtherHosts;
-    similar = std::min(similar, for_other_hosts + sum_of_values(ledger.by_connection,
-                                                                kSimilarHolding * connection));
+    const std::uint64_t most = kSimilarHolding * (connection + charge.announced_);
+    std::uint64_t alike = sum_of_values(ledger.by_connection, most);
+    // Large uploads that have only begun must not crowd out smaller requests.
+    for (const auto& [address, announced] : ledger.announced) {
+      const std::uint64_t held = value_of(ledger.by_connection, address);
+      if (held <= most && held + announced > most) alike -= held;
+    }
+    similar = std::min(similar, for_other_hosts + alike);
   }
   holdings.similar = similar + growth;
   return holdings;
@@ -228,16 +243,14 @@ void MemoryAccount::record(Charge& charge, std::size_t bytes) {
     if (bytes == 0) --connections_;
   }
   const std::uint64_t change = bytes - std::exchange(charge.held_, bytes);  // may wrap around
-  const auto apply = [change](Totals& totals, const std::string& name) {
-    const auto total = totals.try_emplace(name, 0).first;
-    total->second += change;
-    if (total->second == 0) totals.erase(total);
-  };
   Ledger& ledger = ledger_of(charge.kind_);
   ledger.all += change;
   delays_input_ = must_delay_input(thresholds(), allocated(), calls_.all);
-  apply(ledger.by_host, host_of_address(charge.address_));
-  if (charge.kind_ != Kind::kConnections) apply(ledger.by_connection, charge.address_);
+  add_to(ledger.by_host, host_of_address(charge.address_), change);
+  if (charge.kind_ != Kind::kConnections) add_to(ledger.by_connection, charge.address_, change);
+  const std::size_t announced = bytes == 0 ? 0 : charge.announced_;
+  add_to(ledger.announced, charge.address_,
+         announced - std::exchange(charge.recorded_announcement_, announced));
 }
 
 void MemoryAccount::report_rejection(std::string_view what, std::string_view address,

@@ -92,6 +92,9 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
       const std::size_t kept = (bytes + bytes / 16) & mask_;
       if (kept < held_) account_->shrink(*this, kept);
     }
+    /// States how many bytes of an unfinished request are still to come, as of the next change of
+    /// the charge. They are not charged, but count when holders are compared.
+    void announce(std::size_t bytes) { announced_ = bytes; }
     /// Returns the error for a client that grow_to() has rejected. Its code is kResourceExhausted.
     Error rejection() const;
 
@@ -103,6 +106,8 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
     const std::string address_;
     const std::size_t mask_;  ///< 0 if `account_` is null
     std::size_t held_ = 0;
+    std::size_t announced_ = 0;
+    std::size_t recorded_announcement_ = 0;
   };
 
   /// A request for a Grant.
@@ -206,6 +211,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   using Totals = absl::flat_hash_map<std::string, std::uint64_t>;
   struct Ledger {
     Totals by_connection;  ///< without the charges for the connections themselves
+    Totals announced;      ///< by connection; see Charge::announce()
     Totals by_host;
     std::uint64_t all = 0;
   };
