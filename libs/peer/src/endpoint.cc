@@ -109,10 +109,9 @@ void NodeQueries::describe(const std::string& url, std::string request, Duration
                            std::move(done));
 }
 
-Result<std::unique_ptr<QueryListener>> QueryListener::open(FileSystem& files, Clock& clock,
-                                                           Logger& logger,
-                                                           const EndpointOptions& options,
-                                                           std::function<void(ByteView)> on_query) {
+Result<std::unique_ptr<QueryListener>> QueryListener::open(
+    FileSystem& files, Clock& clock, Logger& logger, const EndpointOptions& options,
+    std::function<std::string(ByteView)> describe) {
   Options transport;
   if (options.tls) {
     TRUSS_ASSIGN(transport.tls, load_endpoint_tls(files, *options.tls, logger));
@@ -122,10 +121,10 @@ Result<std::unique_ptr<QueryListener>> QueryListener::open(FileSystem& files, Cl
   net::Server& server =
       self->server_.emplace(port_options({}, transport), *self->thread_, clock, logger);
   install_only_extension_route(
-      server, [on_query = std::move(on_query)](const cluster::ExtensionRequest& request,
+      server, [describe = std::move(describe)](const cluster::ExtensionRequest& request,
                                                cluster::ExtensionReply done) {
-        if (request.name == kDescribeRequest) on_query(request.body);
-        done(fail(Code::kUnavailable, "the node is not running"));
+        done(request.name == kDescribeRequest ? Result<std::string>(describe(request.body))
+                                              : DefaultMember::no_data());
       });
   TRUSS_TRY(server.listen(endpoint_port(options, transport.tls)));
   server.start();

@@ -1,9 +1,12 @@
 """The recovery of truss::replica::Node from a lost quorum, on real processes."""
+import shutil
 import socket
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from e2e.libraries.nodes import Cluster
+from e2e.libraries.nodes import Cluster, Node
+from harness.commands import walctl
 from harness.polling import wait_for
 
 pytestmark = [pytest.mark.asan, pytest.mark.tsan]
@@ -48,8 +51,9 @@ def test_the_reset_of_a_removed_node_does_not_stop_its_former_cluster(lab):
     assert not [event for node in (first, second) for event in node.events if event[0] == "stop"]
 
 
-def test_a_reset_notices_members_that_were_added_while_the_node_was_down(lab):
-    cluster = Cluster(lab, relayed=True)
+@pytest.mark.parametrize("moves", [False, True])
+def test_a_reset_notices_members_that_were_added_while_the_node_was_down(lab, moves):
+    cluster = Cluster(lab, relayed=not moves)
     *replaced, stale = cluster.nodes
     stale.kill()
     added = [cluster.add(replaced[0]) for _ in replaced]
@@ -57,17 +61,43 @@ def test_a_reset_notices_members_that_were_added_while_the_node_was_down(lab):
         added[0].insist("remove", node.id)
         node.kill()
     added[0].insist("put", "a", 1)
-    assert "enough members are running" in stale.reset()
+    port = lab.port()
+    error = stale.prepare("reset", f"127.0.0.1:{port}", f"http://127.0.0.1:{port}") if moves else stale.reset()
+    assert "enough members are running" in error
     assert stale.start().get("a") == "1"
 
 
-def test_a_reset_needs_the_address_of_the_node_unless_it_moves(lab):
-    cluster = Cluster(lab, size=1)
-    [node] = cluster.nodes
+def test_a_reset_needs_the_address_at_which_the_node_will_listen(lab):
+    [node] = Cluster(lab, size=1).nodes
     node.kill()
     with socket.create_server(("127.0.0.1", node.port)):
         assert "without listening for running peers" in node.reset()
-        assert not node.reset(f"http://127.0.0.1:{lab.port()}")
+        assert "without listening for running peers" in node.reset(f"http://localhost:{node.port}")
+        node.port = lab.port()
+        assert not node.reset(f"http://127.0.0.1:{node.port}")
+
+
+def test_a_reset_fails_beside_another_one(lab):
+    cluster = Cluster(lab, size=2)
+    for node in cluster.nodes:
+        node.kill()
+    with ThreadPoolExecutor() as pool:
+        assert all("is being reset too" in error for error in pool.map(Node.reset, cluster.nodes))
+    for node in cluster.nodes:
+        node.start()
+    assert node.get("started") == "2"
+
+
+def test_a_wrong_url_does_not_let_the_reset_of_a_copy_stop_the_original(lab):
+    cluster = Cluster(lab, size=1)
+    [original], copy = cluster.nodes, cluster.new_node()
+    original.kill()
+    shutil.copytree(original.dir, copy.dir)
+    assert not copy.reset(copy.url)
+    for node, other in (original.start(), copy.start()), (copy, original):
+        node.insist("add-learner", 9, other.url)
+        wait_for(lambda: "another node responds" in node.process.log, "a query of the wrong URL")  # noqa: B023
+    original.insist("put", "a", 1)
 
 
 def test_a_node_that_a_reset_has_stopped_can_itself_be_reset(lab):
@@ -80,9 +110,11 @@ def test_a_node_that_a_reset_has_stopped_can_itself_be_reset(lab):
     first.kill()
     second.kill()
     dismissal = second.dir / "dismissal"
+    assert f"delete {dismissal}" in second.launch()
+    assert "a peer has stopped this node" in " ".join(walctl("fsck", second.dir, code=None).out.split())
     stored = dismissal.read_bytes()
     dismissal.write_bytes(b"")
     assert "the reason cannot be read" in second.launch()
     assert not second.reset() and not dismissal.exists()
     dismissal.write_bytes(stored)  # A crash can leave the file behind.
-    assert second.start().get("started") == "2"
+    assert second.start().get("started") == "2" and not dismissal.exists()

@@ -133,6 +133,8 @@ TEST_CASE("a reset stops only the clusters that it descends from") {
   CHECK(!check_standing(former, other));
   CHECK(check_standing(live, other));
   CHECK(check_standing(other, live));
+  CHECK(check_standing({node_id(1), {7, {}, {{node_id(1), "a"}, {node_id(5), "e"}}}},
+                       reset(former, 5, 11)));
 
   Description last = live;
   for (std::uint64_t cluster_id = 100; cluster_id < 101 + kMaxResets; ++cluster_id) {

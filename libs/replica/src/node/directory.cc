@@ -19,8 +19,6 @@ Unexpected invalid_option(const std::string& why) {
   return fail(Code::kInvalidArgument, "node options: " + why);
 }
 
-std::string dismissal_path(const std::string& dir) { return join_path(dir, "dismissal"); }
-
 Options log_options(const NodeOptions& options, const NodeRecord& self) {
   return {.raft = {.id = self.id, .applied = {}},
           .wal = {.segment_bytes = segment_bytes_for(options.log_bytes)}};
@@ -178,30 +176,38 @@ Result<> reset_directory(const Environment& env, const NodeOptions& options,
   const MemberRecord own{
       .id = record.id, .url = url.empty() ? former_url : url, .incarnation = record.incarnation};
   TRUSS_TRY(check_member(options, {own.id, own.url}));
-  TRUSS_TRY(check_running_peers(env, options, self, former_url, own.url != former_url));
+  TRUSS_TRY(check_running_peers(env, options, self, own.url, former_url));
   const Decision reset{.membership = plan_reset(self.membership, own, env.random.next() | 1)};
   const auto data = SharedBytes::copy(raft::encoded(encode_decision(reset, self.membership)));
   TRUSS_TRY(commit_reset(
       log,
       {log.hard_state().term + 1, self.last_entry.index + 1, raft::EntryType::kConfChange, data},
       true));
-  return remove_all(env.files, dismissal_path(options.dir));
+  return remove_all(env.files, snap::dismissal_path(options.dir));
 }
 
 Result<> save_dismissal(FileSystem& files, const std::string& dir, const Description& peer) {
-  return replace_file(files, dismissal_path(dir), encode_description(peer));
+  return replace_file(files, snap::dismissal_path(dir), encode_description(peer));
 }
 
 /// The description is checked again, so that it has no effect after a reset of this directory.
 Result<> check_dismissal(FileSystem& files, const std::string& dir, const Description& self) {
-  const std::string path = dismissal_path(dir);
+  const std::string path = snap::dismissal_path(dir);
   const Result<std::string> stored = read_file(files, path, 1 << 20);
   if (!stored && stored.error().code == Code::kNotFound) return {};
   if (!stored) return Unexpected(stored.error());
-  if (const auto peer = decode_description(*stored)) return check_standing(self, *peer);
-  return fail(Code::kCorruption, path +
-                                     ": a peer has stopped this node, but the reason cannot be "
-                                     "read; join with a new ID and another directory");
+  const auto peer = decode_description(*stored);
+  if (!peer) {
+    return fail(Code::kCorruption, path +
+                                       ": a peer has stopped this node, but the reason cannot be "
+                                       "read; join with a new ID and another directory");
+  }
+  const Result<> standing = check_standing(self, *peer);
+  if (standing) return files.remove(path);
+  return fail(standing.error().code, standing.error().message +
+                                         "; if this directory has the data that counts, shut down "
+                                         "the cluster of " +
+                                         node_name(peer->id) + " for good, and delete " + path);
 }
 
 Result<NodeRecord> read_node_record(FileSystem& files, const std::string& dir) {

@@ -407,7 +407,7 @@ bool NodeLoop::is_removed(raft::NodeId id) const {
 }
 
 std::string NodeLoop::describe(ByteView request) {
-  if (auto peer = decode_description(request))
+  if (auto peer = decode_description(request); peer && peer->addressee == node_.self.id)
     node_.raft_executor->post([this, peer = *std::move(peer)] { peer_checks_->meet(peer); });
   const std::lock_guard lock(mutex_);
   return encode_description(

@@ -16,8 +16,10 @@ void PeerChecks::tick() {
   for (const MemberRecord& member : members.members) {
     if (member.id == node_.self.id || node_.ticks < next_query_[member.id]) continue;
     next_query_[member.id] = kAsking;
+    Description query = node_.describe();
+    query.addressee = member.id;
     queries_->describe(
-        member.url, encode_description(node_.describe()), kQueryTimeout,
+        member.url, encode_description(query), kQueryTimeout,
         [this, id = member.id](auto response) {
           node_.raft_executor->post([this, id, response] { on_response(id, response); });
         });
@@ -33,8 +35,10 @@ void PeerChecks::ask_soon() {
 void PeerChecks::on_response(raft::NodeId id, const Result<std::string>& response) {
   const auto description = response ? decode_description(*response) : std::nullopt;
   next_query_[id] = node_.ticks + (description ? kElectionTicks : kElectionTicks / 2);
-  if (!description) return;
-  meet(*description);
+  if (!description || description->resetting) return;
+  // The URL of a member that has never started may be a mistake, and belong to any cluster.
+  const MemberRecord* member = node_.membership.find(id);
+  if (description->id == id || (member && member->incarnation != 0)) meet(*description);
   if (description->id != id && is_logged(++strangers_)) {
     node_.logger.warn("another node responds at the URL of a member",
                       {{"node", id.value()}, {"responding-node", description->id.value()}});

@@ -12,18 +12,17 @@
 namespace truss::replica {
 namespace {
 
-std::future<Result<Description>> ask(peer::NodeQueries& queries, const std::string& url) {
+std::future<Result<Description>> ask(peer::NodeQueries& queries, const std::string& url,
+                                     std::string request) {
   std::promise<Result<Description>> promise;
   auto future = promise.get_future();
-  queries.describe(
-      url, {}, kQueryTimeout, [url, promise = std::move(promise)](auto response) mutable {
-        if (auto description = response ? decode_description(*response) : std::nullopt)
-          return promise.set_value(*std::move(description));
-        promise.set_value(fail(Code::kUnavailable,
-                               "no node responds at " + url + " (" +
-                                   (response ? "malformed response" : response.error().message) +
-                                   "); pass the URL of a running member"));
-      });
+  queries.describe(url, std::move(request), kQueryTimeout,
+                   [promise = std::move(promise)](Result<std::string> response) mutable {
+                     if (!response) return promise.set_value(Unexpected(response.error()));
+                     if (auto description = decode_description(*response))
+                       return promise.set_value(*std::move(description));
+                     promise.set_value(fail(Code::kUnavailable, "malformed response"));
+                   });
   return future;
 }
 
@@ -59,40 +58,55 @@ Result<Description> describe_peer(const Environment& env, const NodeOptions& opt
                                   const std::string& url) {
   TRUSS_ASSIGN(auto queries,
                peer::NodeQueries::open(env.files, env.runtime, env.logger, options.tls));
-  return ask(*queries, url).get();
+  Result<Description> peer = ask(*queries, url, {}).get();
+  if (peer && !peer->resetting) return peer;
+  return fail(Code::kUnavailable, "no node responds at " + url + " (" +
+                                      (peer ? "it is being reset" : peer.error().message) +
+                                      "); pass the URL of a running member");
 }
 
 Result<> check_running_peers(const Environment& env, const NodeOptions& options,
-                             const Description& self, const std::string& former_url,
-                             bool has_moved) {
+                             const Description& self, const std::string& url,
+                             const std::string& former_url) {
   Clock& clock = env.runtime.clock();
+  const std::string notice = encode_description(
+      {self.id, self.membership, self.last_entry, self.incarnation, raft::kNoNode, true});
   FoundPeers found;
+  const auto note = [&](Description peer) {
+    // This node may now listen at the URL of a lost member.
+    if (peer.id != self.id || !peer.resetting) found.add(std::move(peer));
+  };
+  const auto listen = [&](const std::string& at, const std::string& address) {
+    return peer::QueryListener::open(env.files, clock, env.logger,
+                                     {.url = at, .listen_address = address, .tls = options.tls},
+                                     [&note, notice](ByteView request) {
+                                       if (auto peer = decode_description(request))
+                                         note(*std::move(peer));
+                                       return notice;
+                                     });
+  };
   TRUSS_ASSIGN(auto queries,
                peer::NodeQueries::open(env.files, env.runtime, env.logger, options.tls));
-  const auto listener = peer::QueryListener::open(
-      env.files, clock, env.logger,
-      {.url = former_url, .listen_address = options.listen_address, .tls = options.tls},
-      [&found](ByteView request) {
-        if (auto peer = decode_description(request)) found.add(*std::move(peer));
-      });
+  const auto listener = listen(url, options.listen_address);
+  if (!listener) {
+    return fail(listener.error().code, "cannot reset the members of " + node_name(self.id) +
+                                           " without listening for running peers (" +
+                                           listener.error().message +
+                                           "); use the options with which the node will run");
+  }
+  // This fails if the former URL belongs to another machine.
+  const auto former_listener = url == former_url ? nullptr : listen(former_url, {});
   // A peer's query may be waiting for its timeout, and the next follows within an election timeout.
   const MonoTime all_have_asked = clock.now() + kQueryTimeout + options.election_timeout;
 
   std::vector<std::future<Result<Description>>> asked;
   for (const MemberRecord& member : self.membership.members) {
-    if (member.id != self.id) asked.push_back(ask(*queries, member.url));
+    if (member.id != self.id) asked.push_back(ask(*queries, member.url, notice));
   }
   for (auto& response : asked) {
-    if (auto peer = response.get()) found.add(*std::move(peer));
+    if (auto peer = response.get()) note(*std::move(peer));
   }
   TRUSS_TRY(check_reset(self, found.all()));
-  if (!listener && has_moved) return {};
-  if (!listener) {
-    return fail(listener.error().code, "cannot reset the members of " + node_name(self.id) +
-                                           " without listening for running peers (" +
-                                           listener.error().message +
-                                           "); use the options with which the node runs");
-  }
   wait_until(env.runtime, all_have_asked);
   return check_reset(self, found.all());
 }

@@ -11,11 +11,10 @@ namespace truss::replica {
 Result<Description> describe_peer(const Environment& env, const NodeOptions& options,
                                   const std::string& url);
 
-/// Applies check_reset() to the members that `self` knows, and to those that query it at
-/// `former_url`. The latter include members that were added while the node was down. A node that
-/// `has_moved` may be unable to listen there.
+/// Applies check_reset() to the members that `self` knows, and to those that query it at `url` or
+/// `former_url`. The latter include members that were added while the node was down.
 Result<> check_running_peers(const Environment& env, const NodeOptions& options,
-                             const Description& self, const std::string& former_url,
-                             bool has_moved);
+                             const Description& self, const std::string& url,
+                             const std::string& former_url);
 
 }  // namespace truss::replica

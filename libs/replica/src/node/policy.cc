@@ -137,11 +137,10 @@ Result<> check_own_record(const Membership& membership, raft::NodeId id,
                     "a new ID and an empty directory");
   }
   if (allows(membership, id, incarnation)) return {};
-  return fail(
-      Code::kCorruption,
-      node_name(id) +
-          " has already run in another directory, with other votes and entries; keep the original "
-          "directory, or remove the node and join with a new ID");
+  return fail(Code::kCorruption, node_name(id) +
+                                     " has already run in another directory, with other votes and "
+                                     "entries; keep only the original "
+                                     "directories, or remove the node and join with a new ID");
 }
 
 bool share_history(const Description& a, const Description& b) {
@@ -173,6 +172,9 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
   for (const Description& peer : peers) {
     if (has_superseded(peer.membership, self.membership))
       return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
+    if (peer.resetting && share_history(self, peer))
+      return refuse(node_name(peer.id) +
+                    " is being reset too; start one node, and reset the other");
     const Result<> standing = check_standing(self, peer);
     if (!standing && standing.error().code == Code::kCorruption)
       return refuse(standing.error().message);
@@ -188,12 +190,14 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
 }
 
 Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id) {
+  // A removed node cannot speak for its former cluster.
+  if (!current.was_removed(self.id))
+    current.resets.push_back({current.cluster_id, self.id, self.incarnation});
+  if (current.resets.size() > kMaxResets) current.resets.erase(current.resets.begin());
   std::erase_if(current.members, [&](const MemberRecord& member) { return member.id == self.id; });
   std::erase(current.removed, self.id);
   while (!current.members.empty()) current.remove(current.members.front().id);
   current.members = {self};
-  if (current.resets.size() == kMaxResets) current.resets.erase(current.resets.begin());
-  current.resets.push_back({current.cluster_id, self.id, self.incarnation});
   current.cluster_id = cluster_id;
   return current;
 }

@@ -51,6 +51,8 @@ constexpr auto kDescriptionLayout = [](auto& description, auto& field) {
   field(3, description.last_entry.index);
   field(4, description.last_entry.term);
   field(5, description.incarnation);
+  field(6, description.addressee);
+  field(7, description.resetting);
 };
 
 constexpr auto kChangeRequestLayout = [](auto& request, auto& field) {

@@ -82,6 +82,8 @@ struct Description {
   Membership membership{};
   raft::SnapshotMark last_entry{};
   std::uint64_t incarnation = 0;
+  raft::NodeId addressee{};  ///< in a query, the member that is expected at the URL
+  bool resetting = false;    ///< the node is not running, and `membership` may be uncommitted
 };
 
 std::string encode_description(const Description& description);

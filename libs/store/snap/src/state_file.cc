@@ -41,6 +41,8 @@ std::string state_file_path(const std::string& dir, raft::Index index) {
   return join_path(dir, snap_db_file_name(index));
 }
 
+std::string dismissal_path(const std::string& dir) { return join_path(dir, "dismissal"); }
+
 Result<StateWriter> StateWriter::create(FileSystem& fs, const std::string& dir, raft::Index index) {
   TRUSS_ASSIGN(auto file, DbReceiver::create(fs, dir));
   return StateWriter(std::move(file), index);

@@ -94,6 +94,8 @@ Result<ReplicaStart> forecast_replica(FileSystem& fs, const std::string& dir) {
   const Result<> opens = rehearse_replica_open(fs, dir, out.intact_snaps);
   if (!opens && opens.error().sys_errno != 0) return Unexpected(opens.error());
   if (!opens) out.refusal = opens.error().message;
+  if (const std::string path = snap::dismissal_path(dir); opens && exists(fs, path))
+    out.refusal = "a peer has stopped this node, as " + path + " records";
   return out;
 }
 

@@ -67,14 +67,14 @@ class NodeQueries {
   std::optional<Queries> queries_;
 };
 
-/// Receives the queries for a node that is not running. It responds to each with an error.
+/// Responds to the queries for a node that is not running, and to nothing else.
 class QueryListener {
  public:
-  /// Listens where an Endpoint would. `on_query` receives each request on a network thread, until
-  /// the listener is destroyed. Errors: as for Endpoint::open().
+  /// Listens where an Endpoint would. A network thread calls `describe` for the response to each
+  /// request, until the listener is destroyed. Errors: as for Endpoint::open().
   static Result<std::unique_ptr<QueryListener>> open(FileSystem& files, Clock& clock,
                                                      Logger& logger, const EndpointOptions& options,
-                                                     std::function<void(ByteView)> on_query);
+                                                     std::function<std::string(ByteView)> describe);
 
  private:
   std::unique_ptr<net::IoThread> thread_;

@@ -96,9 +96,9 @@ class Node {
   /// Recovers from a lost quorum: makes the stopped node in `options.dir` the only member of a new
   /// cluster, with all entries of its log. Entries that only the other nodes had are lost. A `url`
   /// that is not empty replaces the node's. Pass the options of open(): the call asks the members
-  /// that the node knows, and listens for others for 5 seconds plus an election timeout. Errors:
-  /// those of open(); kFailedPrecondition if the running members are a quorum with this node, or
-  /// one of them has a newer log.
+  /// that the node knows, and listens for others for 5 seconds plus an election timeout. Those
+  /// find it only at its former URL. Errors: those of open(); kFailedPrecondition if the running
+  /// members are a quorum with this node, or one of them has a newer log or is being reset.
   [[nodiscard]] static Result<> reset_members(const NodeOptions& options,
                                               const std::string& url = {});
   /// Starts the node in `options.dir`, and returns when `state` has the entries that the node knows

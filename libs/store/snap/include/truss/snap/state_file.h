@@ -32,6 +32,8 @@ std::string encode_state_header(const StateHeader& header);
 std::optional<StateHeader> decode_state_header(ByteView data);
 
 std::string state_file_path(const std::string& dir, raft::Index index);
+/// The file that keeps a replica::Node from opening, after a peer has stopped it.
+std::string dismissal_path(const std::string& dir);
 
 /// Writes a state file. Without finish(), the destructor removes what has been written.
 class StateWriter {
