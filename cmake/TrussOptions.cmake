@@ -124,6 +124,10 @@ find_program(TRUSS_CCACHE ccache)
 if(TRUSS_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   # ccache needs these settings for precompiled headers. In depend mode, it does not run the preprocessor a second time.
   set(CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_DEPEND=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${TRUSS_CCACHE})
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # ccache does not recognize GCC under the name c++, and would then never reuse a precompiled header.
+    list(INSERT CMAKE_CXX_COMPILER_LAUNCHER 1 CCACHE_COMPILERTYPE=gcc)
+  endif()
 endif()
 find_program(TRUSS_MOLD mold)
 if(TRUSS_MOLD AND NOT TRUSS_LTO AND NOT TRUSS_STATIC)
