@@ -219,12 +219,13 @@ Holdings MemoryAccount::holdings_of(const Charge& charge, std::size_t growth, bo
   // The connections of a Unix socket count as one, so they cannot be compared.
   if (!is_new && names_one_connection(charge.address_)) {
     const std::uint64_t for_other_hosts = holdings.are_calls ? 0 : host / kHeldPerByteForOtherHosts;
-    const std::uint64_t most = kSimilarHolding * (connection + charge.announced_);
+    const std::uint64_t most = kSimilarHolding * connection;
     std::uint64_t alike = sum_of_values(ledger.by_connection, most);
     // Large uploads that have only begun must not crowd out smaller requests.
     for (const auto& [address, announced] : ledger.announced) {
       const std::uint64_t held = value_of(ledger.by_connection, address);
-      if (held <= most && held + announced > most) alike -= held;
+      if (held <= most && held + announced > most + kSimilarHolding * charge.announced_)
+        alike -= held;
     }
     similar = std::min(similar, for_other_hosts + alike);
   }
