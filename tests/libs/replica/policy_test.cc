@@ -133,8 +133,13 @@ TEST_CASE("a reset stops only the clusters that it descends from") {
   CHECK(!check_standing(former, other));
   CHECK(check_standing(live, other));
   CHECK(check_standing(other, live));
-  CHECK(check_standing({node_id(1), {7, {}, {{node_id(1), "a"}, {node_id(5), "e"}}}},
-                       reset(former, 5, 11)));
+
+  const Description lagging{node_id(1), {7, {}, {{node_id(1), "a"}, {node_id(5), "e"}}}};
+  const Description removed = reset(former, 5, 11);  // Its log has an uncommitted removal.
+  CHECK(!check_standing(lagging, removed));
+  CHECK(check_standing(lagging,
+                       {node_id(5), plan_reset(former.membership, {node_id(5), "e"}, 11, true)}));
+  CHECK(check_standing(lagging, {node_id(5), reset(former, 2, 9).membership, {}, 15}));
 
   Description last = live;
   for (std::uint64_t cluster_id = 100; cluster_id < 101 + kMaxResets; ++cluster_id) {

@@ -81,9 +81,9 @@ std::vector<raft::Entry> entries_from(LogDirectory& log, raft::Index first) {
   return entries;
 }
 
-/// Describes the node as of its last entry, committed or not.
+/// Describes the node as of the entry `through`, committed or not.
 Result<Description> describe_log(LogDirectory& log, const NodeOptions& options,
-                                 const NodeRecord& own) {
+                                 const NodeRecord& own, raft::Index through) {
   const raft::Snapshot snapshot = log.snapshot();
   const auto header = snap::decode_state_header(snapshot.data.view());
   auto members = header ? decode_membership(header->members) : std::nullopt;
@@ -96,6 +96,7 @@ Result<Description> describe_log(LogDirectory& log, const NodeOptions& options,
                    {snapshot.metadata.index, snapshot.metadata.term},
                    own.incarnation};
   for (const raft::Entry& entry : entries_from(log, snapshot.metadata.index + 1)) {
+    if (entry.index > through) break;
     self.last_entry = {entry.index, entry.term};
     if (auto decision = decode_decision(entry)) self.membership = std::move(decision->membership);
   }
@@ -170,14 +171,18 @@ Result<> reset_directory(const Environment& env, const NodeOptions& options,
   TRUSS_ASSIGN(const NodeRecord record, read_node_record(env.files, options.dir));
   LogDirectory log(env.files, env.process, env.logger, options.dir);
   TRUSS_TRY(open_log(log, options, record));
-  TRUSS_ASSIGN(const Description self, describe_log(log, options, record));
+  TRUSS_ASSIGN(const Description self,
+               describe_log(log, options, record, log.entries().last_index()));
+  TRUSS_ASSIGN(const Description committed,
+               describe_log(log, options, record, log.hard_state().commit));
   const MemberRecord* known = self.membership.find(record.id);
   const std::string former_url = known ? known->url : record.url;
   const MemberRecord own{
       .id = record.id, .url = url.empty() ? former_url : url, .incarnation = record.incarnation};
   TRUSS_TRY(check_member(options, {own.id, own.url}));
   TRUSS_TRY(check_running_peers(env, options, self, own.url, former_url));
-  const Decision reset{.membership = plan_reset(self.membership, own, env.random.next() | 1)};
+  const Decision reset{.membership = plan_reset(self.membership, own, env.random.next() | 1,
+                                                committed.membership.was_removed(own.id))};
   const auto data = SharedBytes::copy(raft::encoded(encode_decision(reset, self.membership)));
   TRUSS_TRY(commit_reset(
       log,

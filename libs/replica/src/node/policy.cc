@@ -78,13 +78,13 @@ bool agree_on_incarnations(const Description& a, const Description& b) {
          });
 }
 
-/// Whether the peer's cluster descends from a reset of the own one. The reset of a node that had
-/// been removed, or had been created again, says nothing about the own cluster.
-bool has_superseded(const Membership& theirs, const Membership& own) {
+/// Returns the reset of the own cluster from which the peer's descends, or null. The reset of a
+/// node that had been removed, or had been created again, says nothing about the own cluster.
+const ResetRecord* superseding_reset(const Membership& theirs, const Membership& own) {
   const auto reset =
       std::ranges::find(theirs.resets, own.cluster_id, &ResetRecord::former_cluster_id);
-  return reset != theirs.resets.end() && !own.was_removed(reset->survivor) &&
-         allows(own, reset->survivor, reset->incarnation);
+  if (reset == theirs.resets.end() || own.was_removed(reset->survivor)) return nullptr;
+  return allows(own, reset->survivor, reset->incarnation) ? &*reset : nullptr;
 }
 
 }  // namespace
@@ -150,7 +150,11 @@ bool share_history(const Description& a, const Description& b) {
 Result<> check_standing(const Description& self, const Description& peer) {
   const Membership& own = self.membership;
   const Membership& theirs = peer.membership;
-  if (has_superseded(theirs, own)) {
+  // A member that has never started here may have joined the reset of a copy by mistake.
+  const MemberRecord* known = own.find(peer.id);
+  const bool is_newcomer = known != nullptr && known->incarnation == 0;
+  const ResetRecord* reset = superseding_reset(theirs, own);
+  if (reset != nullptr && (!is_newcomer || reset->survivor == peer.id)) {
     return fail(Code::kNotFound, node_name(self.id) +
                                      " was removed by the reset of its cluster, as " +
                                      node_name(peer.id) +
@@ -170,7 +174,7 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
   std::vector<raft::NodeId> running{self.id};
   const Description* newest = &self;
   for (const Description& peer : peers) {
-    if (has_superseded(peer.membership, self.membership))
+    if (superseding_reset(peer.membership, self.membership) != nullptr)
       return refuse(node_name(peer.id) + " has already been reset; join its cluster with a new ID");
     if (peer.resetting && share_history(self, peer))
       return refuse(node_name(peer.id) +
@@ -189,10 +193,9 @@ Result<> check_reset(const Description& self, const std::vector<Description>& pe
   return refuse(node_name(newest->id) + " has a newer log; reset that node instead");
 }
 
-Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id) {
-  // A removed node cannot speak for its former cluster.
-  if (!current.was_removed(self.id))
-    current.resets.push_back({current.cluster_id, self.id, self.incarnation});
+Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id,
+                      bool was_removed) {
+  if (!was_removed) current.resets.push_back({current.cluster_id, self.id, self.incarnation});
   if (current.resets.size() > kMaxResets) current.resets.erase(current.resets.begin());
   std::erase_if(current.members, [&](const MemberRecord& member) { return member.id == self.id; });
   std::erase(current.removed, self.id);

@@ -35,8 +35,10 @@ Result<> check_standing(const Description& self, const Description& peer);
 /// Errors: kFailedPrecondition.
 Result<> check_reset(const Description& self, const std::vector<Description>& peers);
 
-/// Returns the membership of the new cluster, in which `self` is alone.
-Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id);
+/// Returns the membership of the new cluster, in which `self` is alone. A node that `was_removed`
+/// by a committed entry does not supersede its former cluster.
+Membership plan_reset(Membership current, const MemberRecord& self, std::uint64_t cluster_id,
+                      bool was_removed = false);
 
 /// Returns `node ID`, for messages.
 std::string node_name(raft::NodeId id);

@@ -95,7 +95,7 @@ Result<ReplicaStart> forecast_replica(FileSystem& fs, const std::string& dir) {
   if (!opens && opens.error().sys_errno != 0) return Unexpected(opens.error());
   if (!opens) out.refusal = opens.error().message;
   if (const std::string path = snap::dismissal_path(dir); opens && exists(fs, path))
-    out.refusal = "a peer has stopped this node, as " + path + " records";
+    out.refusal = "a peer has stopped this node, and its error says when to delete " + path;
   return out;
 }
 
