@@ -9,9 +9,10 @@ from e2e.libraries.nodes import Cluster, Node
 from harness.commands import walctl
 from harness.polling import wait_for
 
-pytestmark = [pytest.mark.asan, pytest.mark.tsan]
+pytestmark = pytest.mark.asan
 
 
+@pytest.mark.tsan
 @pytest.mark.parametrize("state", ["memory", "bolt"])
 def test_a_reset_recovers_from_a_lost_quorum_and_shuts_the_former_members_out(lab, state):
     cluster = Cluster(lab, state=state)
@@ -51,6 +52,7 @@ def test_the_reset_of_a_removed_node_does_not_stop_its_former_cluster(lab):
     assert not [event for node in (first, second) for event in node.events if event[0] == "stop"]
 
 
+@pytest.mark.tsan
 @pytest.mark.parametrize("moves", [False, True])
 def test_a_reset_notices_members_that_were_added_while_the_node_was_down(lab, moves):
     cluster = Cluster(lab, relayed=not moves)
@@ -77,6 +79,7 @@ def test_a_reset_needs_the_address_at_which_the_node_will_listen(lab):
         assert not node.reset(f"http://127.0.0.1:{node.port}")
 
 
+@pytest.mark.tsan
 def test_a_reset_fails_beside_another_one(lab):
     cluster = Cluster(lab, size=2)
     for node in cluster.nodes:
