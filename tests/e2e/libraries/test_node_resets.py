@@ -69,6 +69,22 @@ def test_a_reset_notices_members_that_were_added_while_the_node_was_down(lab, mo
     assert stale.start().get("a") == "1"
 
 
+def test_the_reset_of_a_node_that_was_told_of_its_removal_stops_no_lagging_member(lab):
+    cluster = Cluster(lab, size=5)
+    leader, lagging, removed, *_ = cluster.roles()
+    lagging.kill()
+    removed.kill()
+    leader.insist("remove", removed.id)
+    removed.start().wait_for_event("stop")
+    for node in cluster.nodes:
+        node.kill()
+    assert not removed.reset()
+    removed.start()
+    lagging.start()
+    wait_for(lambda: "ignoring a node" in lagging.process.log or "has stopped" in lagging.process.log, "a query of the reset node")
+    assert "has stopped" not in lagging.process.log
+
+
 def test_a_reset_needs_the_address_at_which_the_node_will_listen(lab):
     [node] = Cluster(lab, size=1).nodes
     node.kill()

@@ -81,6 +81,10 @@ std::vector<raft::Entry> entries_from(LogDirectory& log, raft::Index first) {
   return entries;
 }
 
+Result<std::string> read_dismissal(FileSystem& files, const std::string& dir) {
+  return read_file(files, snap::dismissal_path(dir), 1 << 20);
+}
+
 /// Describes the node as of the entry `through`, committed or not.
 Result<Description> describe_log(LogDirectory& log, const NodeOptions& options,
                                  const NodeRecord& own, raft::Index through) {
@@ -101,6 +105,16 @@ Result<Description> describe_log(LogDirectory& log, const NodeOptions& options,
     if (auto decision = decode_decision(entry)) self.membership = std::move(decision->membership);
   }
   return self;
+}
+
+/// Whether the node knows that its removal was committed, from its log or from a peer.
+Result<bool> knows_of_removal(FileSystem& files, LogDirectory& log, const NodeOptions& options,
+                              const NodeRecord& own) {
+  TRUSS_ASSIGN(const Description self, describe_log(log, options, own, log.hard_state().commit));
+  const auto peer = decode_description(read_dismissal(files, options.dir).value_or(""));
+  return self.membership.was_removed(own.id) ||
+         (peer && peer->membership.cluster_id == self.membership.cluster_id &&
+          peer->membership.was_removed(own.id));
 }
 
 /// Commits the whole log, up to and including `last`.
@@ -173,16 +187,15 @@ Result<> reset_directory(const Environment& env, const NodeOptions& options,
   TRUSS_TRY(open_log(log, options, record));
   TRUSS_ASSIGN(const Description self,
                describe_log(log, options, record, log.entries().last_index()));
-  TRUSS_ASSIGN(const Description committed,
-               describe_log(log, options, record, log.hard_state().commit));
+  TRUSS_ASSIGN(const bool was_removed, knows_of_removal(env.files, log, options, record));
   const MemberRecord* known = self.membership.find(record.id);
   const std::string former_url = known ? known->url : record.url;
   const MemberRecord own{
       .id = record.id, .url = url.empty() ? former_url : url, .incarnation = record.incarnation};
   TRUSS_TRY(check_member(options, {own.id, own.url}));
   TRUSS_TRY(check_running_peers(env, options, self, own.url, former_url));
-  const Decision reset{.membership = plan_reset(self.membership, own, env.random.next() | 1,
-                                                committed.membership.was_removed(own.id))};
+  const Decision reset{.membership =
+                           plan_reset(self.membership, own, env.random.next() | 1, was_removed)};
   const auto data = SharedBytes::copy(raft::encoded(encode_decision(reset, self.membership)));
   TRUSS_TRY(commit_reset(
       log,
@@ -198,7 +211,7 @@ Result<> save_dismissal(FileSystem& files, const std::string& dir, const Descrip
 /// The description is checked again, so that it has no effect after a reset of this directory.
 Result<> check_dismissal(FileSystem& files, const std::string& dir, const Description& self) {
   const std::string path = snap::dismissal_path(dir);
-  const Result<std::string> stored = read_file(files, path, 1 << 20);
+  const Result<std::string> stored = read_dismissal(files, dir);
   if (!stored && stored.error().code == Code::kNotFound) return {};
   if (!stored) return Unexpected(stored.error());
   const auto peer = decode_description(*stored);
