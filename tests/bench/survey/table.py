@@ -5,7 +5,8 @@ import subprocess
 from . import targets
 from .meter import shell
 
-HEADER = f"{'operation':44}{'data':17}{'CPU ms':>10}{'wall ms':>10}{'MB':>5}{'peer CPU':>10}{'wall ms':>10}{'MB':>5}{'before':>10}{'/ limit':>8}"
+COLUMNS = {"truss": "CPU ms", "peer": "peer CPU", "before": "before"}
+HEADER = f"{'operation':44}{'data':17}" + "".join(f"{name:>10}{'wall ms':>10}{'MB':>5}" for name in COLUMNS.values()) + f"{'/ limit':>8}"
 
 
 class Table:
@@ -37,6 +38,5 @@ class Table:
 
     @staticmethod
     def line(row):
-        cells = "".join("{:10.2f}{:10.2f}{:5}".format(*row[side]) if side in row else " " * 25 for side in ("truss", "peer"))
-        before = f"{row['before'][targets.CPU]:10.2f}" if "before" in row else " " * 10
-        return f"{row['operation']:44}{row['data']:17}{cells}{before}{targets.cpu_share(row):8.2f} {row.get('fault', '')}".rstrip()
+        cells = "".join("{:10.2f}{:10.2f}{:5}".format(*row[side]) if side in row else " " * 25 for side in COLUMNS)
+        return f"{row['operation']:44}{row['data']:17}{cells}{targets.cpu_share(row):8.2f} {row.get('fault', '')}".rstrip()
