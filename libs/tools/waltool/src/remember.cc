@@ -43,8 +43,7 @@ struct UndoFile {
   std::string kept;            ///< name of the folder that the old log is put aside in
   raft::SnapshotMark base;     ///< of the `.snap` file that was added
   bool replaced_snap = false;  ///< there was one of that name, put aside as NAME.remembered
-  std::uint32_t end_crc =
-      0;  ///< rolling CRC at the end of the new log, as long as nobody ran on it
+  std::uint32_t end_crc = 0;   ///< the running CRC at the end of the new WAL, until a member starts
   DbMembers members{};
   std::string kept_db{};  ///< name of the file that the old database is moved to; empty if none
 };
