@@ -23,6 +23,11 @@ std::optional<Path> follow_first_link(const Path& path) {
   return followed ? std::optional(out) : std::nullopt;
 }
 
+/// Whether a directory without `member/wal` shows that it is a member's, with its WAL elsewhere.
+bool shows_other_wal(FileSystem& fs, const DataDir& dir) {
+  return exists(fs, dir.wal_location()) || exists(fs, join_path(dir.data, "wal"));
+}
+
 }  // namespace
 
 DataDir owner_of_database(FileSystem& fs, const std::string& path) {
@@ -39,7 +44,8 @@ DataDir owner_of_database(FileSystem& fs, const std::string& path) {
       DataDir owner = find(fs, spelling.lexically_normal());
       if (!std::filesystem::equivalent(owner.db, path, error)) continue;
       if (!owner.wal.empty()) return owner;
-      if (first.db.empty()) first = std::move(owner);
+      if (first.db.empty() || (!shows_other_wal(fs, first) && shows_other_wal(fs, owner)))
+        first = std::move(owner);
     }
   }
   return first;
