@@ -303,6 +303,22 @@ def test_large_uploads_that_have_begun_do_not_crowd_out_a_smaller_one(lab, proto
     client.must(client.start(PUT, put(b"ordinary", 300_000)))
 
 
+@pytest.mark.parametrize("most", [60_000, 1_300_000])
+@pytest.mark.parametrize("protocol", ["grpc", "http"])
+def test_stalled_uploads_of_all_sizes_give_way_to_a_call(lab, protocol, most):
+    mix, rng = Mix(lab, 64 * MIB, random.Random(1)), random.Random(1)
+    client = mix.dial().widen_windows()
+    for _ in range(1200):
+        announced = int(30_000 * 40 ** rng.random())
+        sent = rng.randrange(20_000, min(announced, most))
+        if protocol == "grpc":
+            mix.stall("127.0.0.1", PUT, put(b"unfinished", announced), missing=announced - sent)
+        else:
+            offer(mix.connect(), head("/v3/kv/put", {"Content-Length": announced}) + b" " * sent)
+    assert mix.member.metrics()["truss_memory_rejections_total"] > 0
+    wait_for(lambda: client.next(client.start(PUT, put(b"ordinary", 1_000_000))) is not None, "the stalled uploads to give way")
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + 30))
 def test_seeded_mix(lab, seed):

@@ -69,7 +69,21 @@ TEST_CASE("memory: a soft limit rejects and drops nothing") {
   CHECK(may_hold(at, {much, 0, much, much, much}));
   CHECK(may_fit_later(at, {much, 0, much}, {Purpose::kRead, much}));
   CHECK(shortage(at, {much}, much, much) == 0);
+  CHECK(shortage_for_calls(at, {much, 0, much}, much) == 0);
   CHECK(stream_allowance(at, much) == kSmallMessageBytes);
+}
+
+TEST_CASE("memory: stalled requests give way until a large call is accepted") {
+  for (std::uint64_t limit = mebibytes(48); limit <= mebibytes(4096); limit += limit / 2) {
+    const MemoryThresholds at(limit, limit);
+    const std::uint64_t data = limit / 4, call = mebibytes(1);
+    for (std::uint64_t stalled = call; data + stalled < limit; stalled += call) {
+      const std::uint64_t used = data + stalled;
+      const std::uint64_t kept = stalled - shortage_for_calls(at, {used, 0, stalled}, stalled);
+      REQUIRE(may_hold(at, {data + kept + call, 0, kept + call, call, kept + call, true}));
+      REQUIRE((kept == stalled || used + at.share > at.held));
+    }
+  }
 }
 
 TEST_CASE("memory: a backlog that many streams share counts once") {

@@ -106,7 +106,7 @@ std::vector<Backlog> GrpcServerSession::backlogs(MonoTime now) {
   http2_.for_each_stream([&](Http2Stream& stream) {
     CallState& call = call_of(stream);
     const bool is_unfinished =
-        !call.remote_ended() && call.held.empty() && call.request_share > kSmallMessageBytes;
+        !call.remote_ended() && call.held.empty() && call.request_share > kCallStepBytes;
     if (call.charged_bytes == 0 && !is_unfinished) return;
     const HttpRoute* const route = call.web != nullptr ? call.web->target().route : nullptr;
     const bool is_resumable =

@@ -396,7 +396,7 @@ void Http1ServerSession::interrupt(const DrainPolicy& drain_policy, bool grace_i
 }
 
 std::vector<Backlog> Http1ServerSession::backlogs(MonoTime now) {
-  const bool is_unfinished = !request_done_ && !body_held() && request_share_ > kSmallMessageBytes;
+  const bool is_unfinished = !request_done_ && !body_held() && request_share_ > kCallStepBytes;
   if (out_.empty() && in_flight_ == 0 && !is_unfinished) return {};
   const bool is_resumable =
       target_.streams_body() && table_.memory()->is_resumable(target_.route->path);

@@ -126,7 +126,8 @@ void MemoryAccount::refresh(std::size_t bytes) {
     if (sampled_bytes_ >= previous + limit() / kSamplesPerLimit) next_release_ = now;
     release_freed_memory(now);
   }
-  if (!is_scanning_ && now >= next_scan_ && sampled_bytes_ > at.enforced) serve_soon();
+  const bool may_lack_memory = sampled_bytes_ > at.enforced || delays_input_;
+  if (!is_scanning_ && now >= next_scan_ && may_lack_memory) serve_soon();
 }
 
 void MemoryAccount::sample(MonoTime now) {

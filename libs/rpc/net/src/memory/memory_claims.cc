@@ -259,7 +259,10 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
   sample(now);
   const std::uint64_t held = open_.all + calls_.all;
   const Holdings largest{sampled_bytes_, granted_bytes() - reserved_bytes_, held, held};
-  const std::uint64_t lacking = shortage(thresholds(), largest, wanted_bytes_, total);
+  const Holdings calls{largest.used, largest.granted, calls_.all};
+  const std::uint64_t lacking =
+      std::max(shortage(thresholds(), largest, wanted_bytes_, total),
+               shortage_for_calls(thresholds(), calls, total - resumable_backlog_));
   if (lacking == 0) return;
   serve_at(next_scan_, is_scan_scheduled_);  // Further backlogs may have stalled by then.
   const auto chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, lacking);

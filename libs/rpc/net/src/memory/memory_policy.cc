@@ -143,6 +143,14 @@ std::uint64_t shortage(const MemoryThresholds& at, const Holdings& largest, std:
   return is_needed ? minus_or_zero(largest.used + wanted, at.enforced) : 0;
 }
 
+/// Under a small limit, `held` is below `enforced`. In between, calls are rejected although
+/// shortage() is 0.
+std::uint64_t shortage_for_calls(const MemoryThresholds& at, const Holdings& calls,
+                                 std::uint64_t backlogs) {
+  if (backlogs <= at.share || !must_delay_input(at, calls.used, calls.all)) return 0;
+  return minus_or_zero(calls.used + at.share, at.held + calls.granted);
+}
+
 std::vector<std::size_t> choose_backlogs(const MemoryThresholds& at, std::uint64_t used,
                                          std::span<const Backlog> backlogs, std::uint64_t bytes) {
   absl::flat_hash_map<const void*, std::uint64_t> sharers;

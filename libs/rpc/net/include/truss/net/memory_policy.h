@@ -126,6 +126,11 @@ struct Backlog {
 std::uint64_t shortage(const MemoryThresholds& at, const Holdings& largest, std::uint64_t wanted,
                        std::uint64_t backlogs);
 
+/// Returns how much stalled clients must give up so that a new call of any size is accepted.
+/// `calls` describes all calls together, and `backlogs` is the total that cannot be resumed.
+std::uint64_t shortage_for_calls(const MemoryThresholds& at, const Holdings& calls,
+                                 std::uint64_t backlogs);
+
 /// Returns the indexes of the backlogs to drop in order to free `bytes`, largest first.
 std::vector<std::size_t> choose_backlogs(const MemoryThresholds& at, std::uint64_t used,
                                          std::span<const Backlog> backlogs, std::uint64_t bytes);
