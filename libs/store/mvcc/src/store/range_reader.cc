@@ -50,9 +50,10 @@ std::int64_t sort_field(SortTarget target, const schema::KeyValueView& kv) {
 std::optional<schema::KeyValueView> without_value(const KeyEntry& entry,
                                                   const KeyEntry::Item& item) {
   auto kv = entry.describe(item);
-  const auto lease = entry.lease_of(item);
-  if (!kv || !lease) return std::nullopt;
-  kv->lease = *lease;
+  // Every path returns `kv`, because GCC's copy of it would cost a third of a keys-only range.
+  if (!kv || !item.leased) return kv;
+  kv->lease = entry.lease_of(item).value_or(0);
+  if (kv->lease == 0) kv.reset();
   return kv;
 }
 
