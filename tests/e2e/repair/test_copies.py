@@ -48,6 +48,7 @@ def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     check_tools_warn(lab, member, member.db, "the database can lack the last acknowledged writes")
     assert "pass --wal-dir" in snapctl("status", member.data, code=5).err
     (lab.dir / "other/snap").mkdir(parents=True)
+    (lab.dir / "other/wal").mkdir()
     (lab.dir / "other/snap/db").symlink_to(member.db)
     assert "can lack the last acknowledged writes" in snapctl("cut", lab.dir / "other/snap/db", lab.unique_path("cut")).err
     assert "last acknowledged writes" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1).err

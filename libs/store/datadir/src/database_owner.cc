@@ -1,7 +1,9 @@
 #include "truss/datadir/database_owner.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <optional>
+#include <vector>
 
 #include "truss/common/host_paths.h"
 
@@ -23,9 +25,15 @@ std::optional<Path> follow_first_link(const Path& path) {
   return followed ? std::optional(out) : std::nullopt;
 }
 
-/// Whether a directory without `member/wal` shows that it is a member's, with its WAL elsewhere.
+bool has_segments(FileSystem& fs, const std::string& dir) {
+  const auto is_segment = [](const std::string& name) { return name.ends_with(".wal"); };
+  return !dir.empty() &&
+         std::ranges::any_of(fs.list(dir).value_or(std::vector<std::string>()), is_segment);
+}
+
+/// Whether a directory without a WAL shows that it is a member's, with its WAL elsewhere.
 bool shows_other_wal(FileSystem& fs, const DataDir& dir) {
-  return exists(fs, dir.wal_location()) || exists(fs, join_path(dir.data, "wal"));
+  return exists(fs, dir.wal_location()) || has_segments(fs, join_path(dir.data, "wal"));
 }
 
 }  // namespace
@@ -34,7 +42,7 @@ DataDir owner_of_database(FileSystem& fs, const std::string& path) {
   constexpr int kMaxLinks = 40;  // Linux follows no more than these in one path.
   DataDir first = find(fs, path);
   if (first.db != path) first = {};
-  if (!first.wal.empty() || !uses_host_paths(fs)) return first;
+  if (has_segments(fs, first.wal) || !uses_host_paths(fs)) return first;
   // A member's `db` or `snap` may be a link to another volume, so each step can name the member.
   // A directory without a WAL counts only if no later step leads to one that has a WAL.
   std::optional<Path> at = path;
@@ -43,7 +51,7 @@ DataDir owner_of_database(FileSystem& fs, const std::string& path) {
     for (const Path& spelling : {*at, std::filesystem::absolute(*at, error)}) {
       DataDir owner = find(fs, spelling.lexically_normal());
       if (!std::filesystem::equivalent(owner.db, path, error)) continue;
-      if (!owner.wal.empty()) return owner;
+      if (has_segments(fs, owner.wal)) return owner;
       if (first.db.empty() || (!shows_other_wal(fs, first) && shows_other_wal(fs, owner)))
         first = std::move(owner);
     }
