@@ -307,7 +307,11 @@ def test_large_uploads_that_have_begun_do_not_crowd_out_a_smaller_one(lab, proto
 @pytest.mark.parametrize("protocol", ["grpc", "http"])
 def test_stalled_uploads_of_all_sizes_give_way_to_a_call(lab, protocol, most):
     mix, rng = Mix(lab, 64 * MIB, random.Random(1)), random.Random(1)
-    client = mix.dial().widen_windows()
+    client, idle = mix.dial().widen_windows(), mix.dial().widen_windows()
+    block = fields(WATCH) + http2.field("large", "m" * 60_000)
+    idle.send(frame(HEADERS, 0, 1, block[:100]) + b"".join(frame(http2.CONTINUATION, 0, 1, block[at:at + 16384]) for at in range(100, len(block), 16384)))
+    idle.send(frame(http2.CONTINUATION, END_HEADERS, 1) + data(1, message(watch(part(1, b"ordinary")))))
+    idle.must(1)
     for _ in range(1200):
         announced = int(30_000 * 40 ** rng.random())
         sent = rng.randrange(20_000, min(announced, most))
@@ -317,6 +321,7 @@ def test_stalled_uploads_of_all_sizes_give_way_to_a_call(lab, protocol, most):
             offer(mix.connect(), head("/v3/kv/put", {"Content-Length": announced}) + b" " * sent)
     assert mix.member.metrics()["truss_memory_rejections_total"] > 0
     wait_for(lambda: client.next(client.start(PUT, put(b"ordinary", 1_000_000))) is not None, "the stalled uploads to give way")
+    assert revisions(idle.must(1))
 
 
 @pytest.mark.long

@@ -25,6 +25,7 @@ struct AccountLab {
     std::optional<Code> outcome{};
     MonoTime since{};
     bool is_dropped = false;
+    bool is_upload = false;
     bool is_unsent() const { return outcome == Code::kOk && call != nullptr; }
   };
 
@@ -68,6 +69,7 @@ struct AccountLab {
                      .bytes = one.mib << 20,
                      .idle = one.is_read ? Duration() : world.clock().now() - one.since,
                      .is_resumable = one.is_resumable,
+                     .is_upload = one.is_upload,
                      .drop = drop});
     }
     return all;
@@ -400,6 +402,23 @@ TEST_CASE_FIXTURE(FullAccountLab, "memory: dropping a backlog ends only its stre
   net.pump();
   CHECK(net.server->backlogs(net.clock.now()).empty());
   CHECK(net.server->has_short_request());
+}
+
+TEST_CASE("memory: a stalled upload gives way to calls, but a paused reader does not") {
+  AccountLab lab;
+  lab.hard_mib = 64;
+  lab.run_for(2);
+  const auto& paused = lab.respond(3);
+  auto& upload = lab.respond(3);
+  upload.is_upload = true;
+  for (int client = 0; client < 14; ++client)
+    lab.fill(AccountLab::Kind::kCalls, "10.0.0.1:" + std::to_string(client), kMebibyte);
+  REQUIRE(lab.account->delays_input());
+  lab.run_for(9);
+  CHECK_FALSE(upload.is_dropped);
+  lab.run_for(60);
+  CHECK(upload.is_dropped);
+  CHECK(paused.is_unsent());
 }
 
 }  // namespace

@@ -105,8 +105,8 @@ std::vector<Backlog> GrpcServerSession::backlogs(MonoTime now) {
   std::vector<Backlog> found;
   http2_.for_each_stream([&](Http2Stream& stream) {
     CallState& call = call_of(stream);
-    const bool is_unfinished =
-        !call.remote_ended() && call.held.empty() && call.request_share > kCallStepBytes;
+    const bool is_unfinished = !call.remote_ended() && call.held.empty() &&
+                               is_droppable_request(call.request_share, call.head.list_bytes);
     if (call.charged_bytes == 0 && !is_unfinished) return;
     const HttpRoute* const route = call.web != nullptr ? call.web->target().route : nullptr;
     const bool is_resumable =
@@ -121,6 +121,7 @@ std::vector<Backlog> GrpcServerSession::backlogs(MonoTime now) {
                      .bytes = call.charged_bytes + call.request_share,
                      .idle = now - std::max(call.moved_at, awaits_turn ? sent_at_ : MonoTime()),
                      .is_resumable = is_resumable,
+                     .is_upload = call.charged_bytes == 0,
                      .buffer = call.out().last_buffer(),
                      .drop = drop});
   });

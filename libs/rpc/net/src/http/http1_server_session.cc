@@ -396,14 +396,16 @@ void Http1ServerSession::interrupt(const DrainPolicy& drain_policy, bool grace_i
 }
 
 std::vector<Backlog> Http1ServerSession::backlogs(MonoTime now) {
-  const bool is_unfinished = !request_done_ && !body_held() && request_share_ > kCallStepBytes;
+  const bool is_unfinished =
+      !request_done_ && !body_held() && is_droppable_request(request_share_, parser_.head_bytes());
   if (out_.empty() && in_flight_ == 0 && !is_unfinished) return {};
   const bool is_resumable =
       target_.streams_body() && table_.memory()->is_resumable(target_.route->path);
   return {{.address = remote_.address,
            .bytes = out_.size() + request_share_,
            .idle = is_unfinished ? now - last_heard_ : Duration(),
-           .is_resumable = is_resumable}};
+           .is_resumable = is_resumable,
+           .is_upload = out_.empty() && in_flight_ == 0}};
 }
 
 void Http1ServerSession::lost(const Error& /*why*/) {

@@ -20,6 +20,12 @@ inline std::size_t missing_body_bytes(const HttpRequest& request) {
   return length - std::min(length, request.body.size());
 }
 
+/// Whether a request that has not ended, and holds `bytes`, can be dropped when it stalls. An open
+/// stream may be silent, so the `head_bytes` among them count only if they are excessive.
+inline bool is_droppable_request(std::size_t bytes, std::size_t head_bytes) {
+  return bytes > std::min(kSmallMessageBytes, kCallStepBytes + head_bytes);
+}
+
 /// Accounts for the memory held by one connection's unfinished requests. Each connection has a
 /// small allowance of its own, and borrows anything beyond that from a budget shared by the whole
 /// server. All memory must be released before the server is destroyed.

@@ -193,6 +193,7 @@ std::vector<Backlog> Connection::backlogs() {
     whole.is_resumable = whole.is_resumable && other.is_resumable;
   }
   whole.bytes += pending_.size();
+  whole.is_upload = whole.is_upload && found.size() == 1 && !has_pending;
   whole.idle = has_pending ? blocked : whole.idle;
   whole.is_connection = true;
   whole.buffer = nullptr;

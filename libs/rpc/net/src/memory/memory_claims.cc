@@ -244,7 +244,7 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
   const MonoTime now = p_.clock.now();
   is_scanning_ = false;
   next_scan_ = now + kBacklogScanInterval;
-  std::uint64_t total = 0;
+  std::uint64_t total = 0, uploads = 0;
   resumable_backlog_ = 0;
   for (Backlog& backlog : backlogs) {
     // The gateway holds a large response, and gives its connection only a piece at a time.
@@ -254,18 +254,22 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
       backlog.bytes = std::max(backlog.bytes, granted->second);
     }
     total += backlog.bytes;
+    if (backlog.is_upload) uploads += backlog.bytes;
     if (backlog.is_resumable) resumable_backlog_ += backlog.bytes;
   }
   sample(now);
   const std::uint64_t held = open_.all + calls_.all;
   const Holdings largest{sampled_bytes_, granted_bytes() - reserved_bytes_, held, held};
   const Holdings calls{largest.used, largest.granted, calls_.all};
-  const std::uint64_t lacking =
-      std::max(shortage(thresholds(), largest, wanted_bytes_, total),
-               shortage_for_calls(thresholds(), calls, total - resumable_backlog_));
-  if (lacking == 0) return;
+  const std::uint64_t lacking = shortage(thresholds(), largest, wanted_bytes_, total);
+  const std::uint64_t for_calls = shortage_for_calls(thresholds(), calls, uploads);
+  if (lacking == 0 && for_calls == 0) return;
   serve_at(next_scan_, is_scan_scheduled_);  // Further backlogs may have stalled by then.
-  const auto chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, lacking);
+  auto chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, lacking);
+  if (chosen.empty()) {
+    std::erase_if(backlogs, [](const Backlog& backlog) { return !backlog.is_upload; });
+    chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, for_calls);
+  }
   lock.unlock();
   for (const std::size_t index : chosen) {
     backlogs[index].drop();

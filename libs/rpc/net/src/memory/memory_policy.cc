@@ -146,8 +146,8 @@ std::uint64_t shortage(const MemoryThresholds& at, const Holdings& largest, std:
 /// Under a small limit, `held` is below `enforced`. In between, calls are rejected although
 /// shortage() is 0.
 std::uint64_t shortage_for_calls(const MemoryThresholds& at, const Holdings& calls,
-                                 std::uint64_t backlogs) {
-  if (backlogs <= at.share || !must_delay_input(at, calls.used, calls.all)) return 0;
+                                 std::uint64_t uploads) {
+  if (uploads <= at.share || !must_delay_input(at, calls.used, calls.all)) return 0;
   return minus_or_zero(calls.used + at.share, at.held + calls.granted);
 }
 

@@ -117,6 +117,7 @@ struct Backlog {
   Duration idle{0};                 ///< since the client last made progress
   bool is_resumable = false;        ///< the client loses nothing if the backlog is dropped
   bool is_connection = false;       ///< it is all that its connection holds
+  bool is_upload = false;           ///< it is only an unfinished request
   const void* buffer = nullptr;     ///< if not null, equal for the backlogs that share their bytes
   std::function<void()> drop = {};  ///< ends the stream or the connection
 };
@@ -126,10 +127,10 @@ struct Backlog {
 std::uint64_t shortage(const MemoryThresholds& at, const Holdings& largest, std::uint64_t wanted,
                        std::uint64_t backlogs);
 
-/// Returns how much stalled clients must give up so that a new call of any size is accepted.
-/// `calls` describes all calls together, and `backlogs` is the total that cannot be resumed.
+/// Returns how much stalled uploads must give up so that a new call of any size is accepted.
+/// `calls` describes all calls together, and `uploads` is the total of the unfinished requests.
 std::uint64_t shortage_for_calls(const MemoryThresholds& at, const Holdings& calls,
-                                 std::uint64_t backlogs);
+                                 std::uint64_t uploads);
 
 /// Returns the indexes of the backlogs to drop in order to free `bytes`, largest first.
 std::vector<std::size_t> choose_backlogs(const MemoryThresholds& at, std::uint64_t used,
