@@ -26,7 +26,8 @@ T must(Result<T> result) {
   if constexpr (!std::is_void_v<T>) return *std::move(result);
 }
 
-// The keys `applied`, `value` and `peer/ID`. Changes share one transaction until commit().
+// The keys `applied`, `value` and `peer/ID`. A commit costs two syncs, so changes share one
+// transaction until commit(). A crash discards them with their index, and the replica repeats them.
 class State {
  public:
   [[nodiscard]] Result<> open(FileSystem& files, const std::string& path) {

@@ -309,7 +309,8 @@ def test_stalled_uploads_of_all_sizes_give_way_to_a_call(lab, protocol, most):
     mix, rng = Mix(lab, 64 * MIB, random.Random(1)), random.Random(1)
     client, idle = mix.dial().widen_windows(), mix.dial().widen_windows()
     block = fields(WATCH) + http2.field("large", "m" * 60_000)
-    idle.send(frame(HEADERS, 0, 1, block[:100]) + b"".join(frame(http2.CONTINUATION, 0, 1, block[at:at + 16384]) for at in range(100, len(block), 16384)))
+    for at in range(0, len(block), 16384):
+        idle.send(frame(http2.CONTINUATION if at else HEADERS, 0, 1, block[at:at + 16384]))
     idle.send(frame(http2.CONTINUATION, END_HEADERS, 1) + data(1, message(watch(part(1, b"ordinary")))))
     idle.must(1)
     for _ in range(1200):
