@@ -52,6 +52,8 @@ def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     (lab.dir / "other/snap/db").symlink_to(member.db)
     assert "can lack the last acknowledged writes" in snapctl("cut", lab.dir / "other/snap/db", lab.unique_path("cut")).err
     assert "last acknowledged writes" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1).err
+    (member.data / "member/wal").mkdir()
+    assert "can lack the last acknowledged writes" in snapctl("status", member.db).err
 
 
 @pytest.mark.parametrize("moved", [False, True], ids=["plain", "snap-is-a-link"])

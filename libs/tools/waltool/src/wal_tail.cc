@@ -174,6 +174,7 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
   datadir::DataDir member = datadir::owner_of_database(fs, db);
   if (member.db.empty()) return {};
   member.wal = separate_wal_dir(fs, member.db, member.wal);
+  if (!member.wal.empty() && !wal::has_wal(fs, member.wal)) member.wal.clear();
   // Truss's sync record is older than a database that another program wrote last, and may describe
   // another history. The WAL itself must then be read, as it must without that record.
   const auto synced = member.wal.empty() ? std::nullopt : current_sync_record(fs, member.wal);
