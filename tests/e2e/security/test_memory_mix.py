@@ -21,13 +21,14 @@ from e2e.security.async_grpc import CANCEL
 from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PUT, RANGE, WATCH, Http2, data, fields, frame, message
 from e2e.security.memory_clients import FIRST_SEED, IS_SANITIZED, RANGE_STREAM, limited_member, prefix, put, revisions, watch
-from e2e.security.plain_http import head, offer
+from e2e.security.plain_http import UPGRADE, head, offer, receive_until, websocket_message
 from e2e.security.protobuf import number, parse, part
 from harness import TIMEOUT, b64, wait_for
 
 pytestmark = NOT_SANITIZED
 LIMITS_MIB = [64, 128, 256, 512, 1024]
 MAX_SECONDS = int(os.environ.get("TRUSS_SECONDS", "1800")) / 40  # Greedy clients may keep each other waiting for longer.
+OPENING = http2.PREFACE + frame(http2.SETTINGS, 0, 0) + frame(http2.SETTINGS, http2.ACK, 0)
 HISTORY = 150  # This many large values are stored, each in its own revision.
 
 
@@ -303,23 +304,35 @@ def test_large_uploads_that_have_begun_do_not_crowd_out_a_smaller_one(lab, proto
     client.must(client.start(PUT, put(b"ordinary", 300_000)))
 
 
-@pytest.mark.parametrize("most", [60_000, 1_300_000])
-@pytest.mark.parametrize("protocol", ["grpc", "http"])
-def test_stalled_uploads_of_all_sizes_give_way_to_a_call(lab, protocol, most):
+def large_header(path, size):
+    """Returns the frames that open stream 1 with `size` bytes of metadata."""
+    block = fields(path) + http2.field("large", "m" * size)
+    frames = [frame(http2.CONTINUATION if at else HEADERS, 0, 1, block[at:at + 16384]) for at in range(0, len(block), 16384)]
+    return b"".join(frames) + frame(http2.CONTINUATION, END_HEADERS, 1)
+
+
+# Each function returns what a client sends before it stalls: about `sent` of `announced` bytes.
+UPLOADS = {
+    "grpc": lambda announced, sent: OPENING + large_header(PUT, 0) + data(1, message(put(b"unfinished", announced))[:sent]),
+    "grpc-header": lambda announced, sent: OPENING + large_header(PUT, sent),
+    "http": lambda announced, sent: head("/v3/kv/put", {"Content-Length": announced}) + b" " * sent,
+    "http-header": lambda announced, sent: head("/v3/kv/put", {"Large": "m" * sent})[:-4],
+    "websocket": lambda announced, sent: websocket_message(b" " * (65536 + announced))[:sent],
+}
+
+
+@pytest.mark.parametrize(("kind", "most"), [("grpc", 1_300_000), *((kind, 60_000) for kind in UPLOADS)])
+def test_stalled_uploads_of_all_sizes_give_way_to_a_call(lab, kind, most):
     mix, rng = Mix(lab, 64 * MIB, random.Random(1)), random.Random(1)
     client, idle = mix.dial().widen_windows(), mix.dial().widen_windows()
-    block = fields(WATCH) + http2.field("large", "m" * 60_000)
-    for at in range(0, len(block), 16384):
-        idle.send(frame(http2.CONTINUATION if at else HEADERS, 0, 1, block[at:at + 16384]))
-    idle.send(frame(http2.CONTINUATION, END_HEADERS, 1) + data(1, message(watch(part(1, b"ordinary")))))
+    idle.send(large_header(WATCH, 60_000) + data(1, message(watch(part(1, b"ordinary")))))
     idle.must(1)
     for _ in range(1200):
-        announced = int(30_000 * 40 ** rng.random())
-        sent = rng.randrange(20_000, min(announced, most))
-        if protocol == "grpc":
-            mix.stall("127.0.0.1", PUT, put(b"unfinished", announced), missing=announced - sent)
-        else:
-            offer(mix.connect(), head("/v3/kv/put", {"Content-Length": announced}) + b" " * sent)
+        announced, link = int(30_000 * 40 ** rng.random()), mix.connect()
+        if kind == "websocket":
+            offer(link, head("/v3/watch", UPGRADE, "GET"))
+            receive_until(link, b"\r\n\r\n")
+        offer(link, UPLOADS[kind](announced, rng.randrange(20_000, min(announced, most))))
     assert mix.member.metrics()["truss_memory_rejections_total"] > 0
     wait_for(lambda: client.next(client.start(PUT, put(b"ordinary", 1_000_000))) is not None, "the stalled uploads to give way")
     assert revisions(idle.must(1))

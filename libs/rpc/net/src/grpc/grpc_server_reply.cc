@@ -105,8 +105,11 @@ std::vector<Backlog> GrpcServerSession::backlogs(MonoTime now) {
   std::vector<Backlog> found;
   http2_.for_each_stream([&](Http2Stream& stream) {
     CallState& call = call_of(stream);
-    const bool is_unfinished = !call.remote_ended() && call.held.empty() &&
-                               is_droppable_request(call.request_share, call.head.list_bytes);
+    const bool is_stream = call.web != nullptr ? call.web->target().streams_body()
+                                               : call.method != nullptr && call.method->stream;
+    const bool is_unfinished =
+        !call.remote_ended() && call.held.empty() &&
+        is_droppable_request(call.request_share, is_stream ? call.head.list_bytes : 0);
     if (call.charged_bytes == 0 && !is_unfinished) return;
     const HttpRoute* const route = call.web != nullptr ? call.web->target().route : nullptr;
     const bool is_resumable =

@@ -21,9 +21,9 @@ inline std::size_t missing_body_bytes(const HttpRequest& request) {
 }
 
 /// Whether a request that has not ended, and holds `bytes`, can be dropped when it stalls. An open
-/// stream may be silent, so the `head_bytes` among them count only if they are excessive.
-inline bool is_droppable_request(std::size_t bytes, std::size_t head_bytes) {
-  return bytes > std::min(kSmallMessageBytes, kCallStepBytes + head_bytes);
+/// stream may be silent, so its header counts only if it is excessive.
+inline bool is_droppable_request(std::size_t bytes, std::size_t stream_head_bytes) {
+  return bytes > std::min(kSmallMessageBytes, kCallStepBytes + stream_head_bytes);
 }
 
 /// Accounts for the memory held by one connection's unfinished requests. Each connection has a
