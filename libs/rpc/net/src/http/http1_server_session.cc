@@ -397,8 +397,10 @@ void Http1ServerSession::interrupt(const DrainPolicy& drain_policy, bool grace_i
 
 std::vector<Backlog> Http1ServerSession::backlogs(MonoTime now) {
   const bool is_stream = target_.streams_body() || handed_over_;
+  const bool awaits_input =
+      handed_over_ ? current_ != nullptr && current_->held_by_handler > 0 : !request_done_;
   const bool is_unfinished =
-      (!request_done_ || handed_over_) && !body_held() &&
+      awaits_input && !body_held() &&
       is_droppable_request(request_share_, is_stream ? parser_.head_bytes() : 0);
   if (out_.empty() && in_flight_ == 0 && !is_unfinished) return {};
   const bool is_resumable =

@@ -268,6 +268,8 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
   auto chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, lacking);
   if (chosen.empty()) {
     std::erase_if(backlogs, [](const Backlog& backlog) { return !backlog.is_upload; });
+    // A request on a watch stream gets as much time as any other.
+    for (Backlog& upload : backlogs) upload.is_resumable = false;
     chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, for_calls);
   }
   lock.unlock();
