@@ -410,7 +410,7 @@ TEST_CASE("memory: a stalled upload gives way to calls, but a paused reader does
   lab.run_for(2);
   const auto& paused = lab.respond(3);
   auto& upload = lab.respond(3);
-  upload.is_upload = upload.is_resumable = true;  // It is a request on a watch stream.
+  upload.is_upload = true;
   for (int client = 0; client < 14; ++client)
     lab.fill(AccountLab::Kind::kCalls, "10.0.0.1:" + std::to_string(client), kMebibyte);
   REQUIRE(lab.account->delays_input());
@@ -421,11 +421,24 @@ TEST_CASE("memory: a stalled upload gives way to calls, but a paused reader does
   CHECK(paused.is_unsent());
 }
 
+TEST_CASE("memory: a request on a watch stream may pause as long as any other") {
+  AccountLab lab;
+  auto& upload = lab.respond(30);
+  upload.is_upload = upload.is_resumable = true;
+  lab.base_mib = 440;
+  lab.respond(30);
+  lab.run_for(9);
+  CHECK_FALSE(upload.is_dropped);
+  lab.run_for(3);
+  CHECK(upload.is_dropped);
+}
+
 TEST_CASE("memory: an upgraded connection is a backlog only while a message is unfinished") {
   testing::Web web;
   const std::string early(30'000, ' ');
   web.say("GET /hold HTTP/1.1\r\nHost: x\r\n\r\n" + early);
   web.held.begin(101, {});
+  web.held.holds(1);  // The gateway keeps the line break after a message.
   web.hear();
   CHECK(web.server().backlogs(web.clock.now()).empty());
   web.held.holds(early.size());

@@ -397,8 +397,9 @@ void Http1ServerSession::interrupt(const DrainPolicy& drain_policy, bool grace_i
 
 std::vector<Backlog> Http1ServerSession::backlogs(MonoTime now) {
   const bool is_stream = target_.streams_body() || handed_over_;
-  const bool awaits_input =
-      handed_over_ ? current_ != nullptr && current_->held_by_handler > 0 : !request_done_;
+  const bool awaits_input = handed_over_
+                                ? current_ != nullptr && current_->held_by_handler > kCallStepBytes
+                                : !request_done_;
   const bool is_unfinished =
       awaits_input && !body_held() &&
       is_droppable_request(request_share_, is_stream ? parser_.head_bytes() : 0);

@@ -254,7 +254,10 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
       backlog.bytes = std::max(backlog.bytes, granted->second);
     }
     total += backlog.bytes;
-    if (backlog.is_upload) uploads += backlog.bytes;
+    if (backlog.is_upload) {
+      uploads += backlog.bytes;
+      backlog.is_resumable = false;  // A request on a watch stream gets as much time as any other.
+    }
     if (backlog.is_resumable) resumable_backlog_ += backlog.bytes;
   }
   sample(now);
@@ -268,8 +271,6 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
   auto chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, lacking);
   if (chosen.empty()) {
     std::erase_if(backlogs, [](const Backlog& backlog) { return !backlog.is_upload; });
-    // A request on a watch stream gets as much time as any other.
-    for (Backlog& upload : backlogs) upload.is_resumable = false;
     chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, for_calls);
   }
   lock.unlock();
