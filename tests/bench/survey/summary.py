@@ -44,7 +44,8 @@ def tables(saved):
     header = ["Command", "Data", "CPU (ms)", "Memory (MB)", "Reference (ms)", "Ratio"]
     common = [cells(row) for row, _ in judged if row["operation"] in COMMON_JOBS and row["data"].startswith("keys-")]
     worst = sorted((row for row, _ in judged), key=targets.cpu_share, reverse=True)[:WORST_ROWS]
-    return (f"\nMeasured with `{saved['command']}`, on {saved['versions']}.\nMachine: {saved['machine']}.\n\n"
+    versions = "{truss}, {etcd} and {bbolt}".format_map(saved["versions"])
+    return (f"\nMeasured with `{saved['command']}`, on {versions}.\nMachine: {saved['machine']}.\n\n"
             + markdown(["Data", "Commands", "Commands that meet all targets", "Median CPU time ÷ peer's", "Most memory (MB)"], overview)
             + "\n## Common commands\n\n" + markdown(header, common) + "\n## The worst rows\n\n"
             + markdown([*header, "Ratio ÷ target"], [[*cells(row), f"{targets.cpu_share(row):.2f}"] for row in worst]) + "\n")
