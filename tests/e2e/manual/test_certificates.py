@@ -1,4 +1,4 @@
-"""Follows tls.md for a new cluster, and rotate-certificates.md."""
+"""Follows tls.md for a new cluster, rotate-certificates.md, and the addition of a member in membership.md."""
 import shutil
 
 import pytest
@@ -22,7 +22,7 @@ def serves_its_new_certificate(machine):
 
 class TestNewClusterWithTls(Scenario):
     def test_start(self):
-        *self.members, self.ca = machines(self.lab, 1, 2, 3, 9)
+        *self.members, self.m4, self.ca = machines(self.lab, 1, 2, 3, 4, 9)
         self.m1 = self.members[0]
         create_certificates(self.ca, self.members)
         on_each(self.members, "settings", "metrics-enable", "tls", "tls-new-cluster", "cluster-restart")
@@ -36,6 +36,18 @@ class TestNewClusterWithTls(Scenario):
         assert accepts(self.m1, "pki/client")
         assert accepts(self.m1, "pki/m1", "https://10.0.0.2:2380/version")
         assert not accepts(self.m1, "pki/client", "https://10.0.0.2:2380/version")
+
+    def test_a_new_member_accepts_only_the_same_certificates(self):
+        self.ca.shell("sh issue.sh m4 IP:10.0.0.4")
+        distribute(self.ca, [self.m4])
+        self.m1.send(self.m4, "pki/ca.crt", "/etc/truss/member.conf")
+        wait_for(lambda: self.m1.attempt(block("member-add").text.replace("http:", "https:"))[0] == 0, "the member to be added")
+        self.m4.shell(block("member-add-settings").text.replace("http:", "https:"))
+        self.m4.follow("tls", "rolling-restart")
+        assert accepts(self.m1, "pki/client", "https://10.0.0.4:2379/version")
+        assert self.m1.attempt(f"{CURL} https://10.0.0.4:2379/version")[0] != 0
+        assert not accepts(self.m1, "pki/client", "https://10.0.0.4:2380/version")
+        self.m1.repeat("member-remove")
 
     def test_renew(self):
         self.m1.follow("certificate-expiry")
@@ -68,3 +80,8 @@ class TestNewClusterWithTls(Scenario):
         self.m1.follow("revoke-install", "rolling-restart")
         assert accepts(self.m1, "pki/m1")
         assert not accepts(self.m1, "pki/client")
+
+    def test_a_second_rotation_keeps_trusting_the_current_ca(self):
+        self.ca.shell("cp pki/m1.crt current.crt")
+        self.ca.follow("ca-create")
+        self.ca.shell("openssl verify -CAfile both.crt current.crt")

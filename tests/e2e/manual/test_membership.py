@@ -18,6 +18,7 @@ class TestMembership(Scenario):
     def test_add_a_member(self):
         self.m1.repeat("member-hashes", until=lambda output: len(distinct_hashes(output)) == 1)
         self.m1.repeat("member-add")
+        self.m1.send(self.m4, "/etc/truss/member.conf")
         self.m4.follow("member-add-settings", "rolling-restart")
         self.m1.repeat("member-promote")
         await_health(self.m1, 4)

@@ -32,6 +32,10 @@ class TestProduction(Scenario):
         self.admin.shell("etcdctl put greeting hello")
         assert "permission denied" in self.admin.shell("ETCDCTL_CERT=pki/client.crt ETCDCTL_KEY=pki/client.key etcdctl get greeting", code=1)
 
+    def test_the_commands_for_incidents(self):
+        self.admin.follow("troubleshoot-status", "troubleshoot-move-leader")
+        self.admin.follow("troubleshoot-top", lines=0)
+
     def test_backup(self):
         self.admin.shell(f"mount -t tmpfs none /mnt; mkdir -p /mnt/backup {UNITS}")
         for name in "truss-archive.service", "truss-drill.service", "truss-drill.timer":
