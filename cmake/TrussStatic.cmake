@@ -34,6 +34,17 @@ add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(-static-pie -Wl,--gc-sections,-z,noexecstack)
 set(CMAKE_SKIP_RPATH ON)  # glibc aborts a static program that has an RPATH.
 
+# The runtime libraries of a compiler for a glibc before 2.34, such as conda-forge's, refer to the thread functions
+# weakly. A static link leaves a weak reference null, so the linker is told to include each of those functions.
+foreach(runtime libstdc++.a libgcc_eh.a)
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${runtime}
+    OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  execute_process(COMMAND ${CMAKE_NM} --undefined-only --quiet ${path} OUTPUT_VARIABLE symbols COMMAND_ERROR_IS_FATAL ANY)
+  string(REGEX MATCHALL " w (_*pthread|sched)_[a-z_]+" weak "${symbols}")
+  list(TRANSFORM weak REPLACE " w " "-Wl,--require-defined=")
+  add_link_options(${weak})
+endforeach()
+
 # truss_command() links this object library into every program.
 add_library(truss_any_linux OBJECT packaging/any_linux.cc)
 target_link_libraries(truss_any_linux PRIVATE truss_flags OpenSSL::Crypto)

@@ -35,6 +35,7 @@ check "and restores" "${old_kernel[@]}" /bin/snapctl restore /backup.db --data-d
 stop_server
 check "walctl reads its log" there walctl fsck /default.etcd
 check "boltctl its database" there boltctl check /default.etcd
+check "walctl can detach a thread" there walctl reset-members /default.etcd --initial-cluster default=http://localhost:2380
 
 # --- three by SRV records, with TLS ----------------------------------------------------------------------------------------------
 mkdir -p "$root/etc/pki/tls/certs"
