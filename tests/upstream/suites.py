@@ -3,7 +3,6 @@ import dataclasses
 import json
 import os
 import re
-import select
 import subprocess
 import tempfile
 import time
@@ -43,11 +42,11 @@ def exactly(test: str) -> str:
 
 def _stop_when(process: subprocess.Popen, condition: Callable[[], bool]) -> None:
     """Returns when the process has ended or has been told to end. The caller collects its exit status."""
-    with os.fdopen(os.pidfd_open(process.pid)) as ended:
-        while not select.select([ended], [], [], 2)[0]:
-            if condition():
-                process.stdin.close()
-                return
+    while not os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+        if condition():
+            process.stdin.close()
+            return
+        time.sleep(2)
 
 
 class Suites:
