@@ -154,6 +154,12 @@ def distinct_hashes(output):
     return {line.split(", ")[1] for line in output.splitlines() if ", " in line}
 
 
+def prepare_machine(model, machine):
+    """Follows the first step for a new machine in membership.md."""
+    shutil.copy(model.path("/etc/truss/member.conf"), machine.home)
+    machine.follow("new-machine")
+
+
 def distribute(ca, members):
     """Copies each member's certificate and the client certificate from the CA machine."""
     for machine in members:

@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 
-from e2e.manual.machines import create_certificates, distribute, machines, on_each
+from e2e.manual.machines import create_certificates, distribute, machines, on_each, prepare_machine
 from e2e.manual.pages import block
 from harness.plugin import Scenario
 from harness.polling import wait_for
@@ -40,10 +40,11 @@ class TestNewClusterWithTls(Scenario):
     def test_a_new_member_accepts_only_the_same_certificates(self):
         self.ca.shell("sh issue.sh m4 IP:10.0.0.4")
         distribute(self.ca, [self.m4])
-        self.m1.send(self.m4, "pki/ca.crt", "/etc/truss/member.conf")
+        self.m1.send(self.m4, "pki/ca.crt")
+        prepare_machine(self.m1, self.m4)
         wait_for(lambda: self.m1.attempt(block("member-add").text.replace("http:", "https:"))[0] == 0, "the member to be added")
         self.m4.shell(block("member-add-settings").text.replace("http:", "https:"))
-        self.m4.follow("tls", "rolling-restart")
+        self.m4.follow("new-machine-certificate", "rolling-restart")
         assert accepts(self.m1, "pki/client", "https://10.0.0.4:2379/version")
         assert self.m1.attempt(f"{CURL} https://10.0.0.4:2379/version")[0] != 0
         assert not accepts(self.m1, "pki/client", "https://10.0.0.4:2380/version")

@@ -1,7 +1,7 @@
 """Follows run-a-cluster.md and membership.md."""
 import pytest
 
-from e2e.manual.machines import await_health, distinct_hashes, machines, on_each, start_cluster
+from e2e.manual.machines import await_health, distinct_hashes, machines, on_each, prepare_machine, start_cluster
 from harness.plugin import Scenario
 from harness.polling import wait_for
 
@@ -15,10 +15,15 @@ class TestMembership(Scenario):
         self.m1.follow("cluster-put", "cluster-status", "member-list")
         on_each([self.m1, self.m2, self.m3], "cluster-existing")
 
+    def test_a_new_machine_gets_the_settings_of_the_one_that_it_replaces(self):
+        before = self.m3.path("/etc/truss/member.conf").read_text()
+        prepare_machine(self.m1, self.m3)
+        assert self.m3.path("/etc/truss/member.conf").read_text() == before
+
     def test_add_a_member(self):
         self.m1.repeat("member-hashes", until=lambda output: len(distinct_hashes(output)) == 1)
         self.m1.repeat("member-add")
-        self.m1.send(self.m4, "/etc/truss/member.conf")
+        prepare_machine(self.m1, self.m4)
         self.m4.follow("member-add-settings", "rolling-restart")
         self.m1.repeat("member-promote")
         await_health(self.m1, 4)
