@@ -52,7 +52,8 @@ mkdir -p "$WORK/etc/truss"
 block guides/continuous-backup archiver-pod | sed "s|REGISTRY/truss:VERSION|$name|; s|s3://backups/etcd|/var/tmp/archive|" | "$python" -c '
 import sys, yaml
 pod, more = yaml.safe_load(open(sys.argv[1])), yaml.safe_load(sys.stdin)["spec"]
-more["containers"][0]["startupProbe"] = {"exec": {"command": "snapctl restore --dry-run --from /var/tmp/archive --decrypt-with /archive/archive.key".split()}}
+probe = "snapctl restore --dry-run --from /var/tmp/archive --decrypt-with /archive/archive.key --data-dir /var/tmp/restored"
+more["containers"][0]["startupProbe"] = {"exec": {"command": probe.split()}}
 for part in ("containers", "volumes"):
     pod["spec"][part] += more[part]
 yaml.safe_dump(pod, open(sys.argv[1], "w"))' "$pod"
