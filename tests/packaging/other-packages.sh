@@ -110,6 +110,8 @@ step "the names return when snapd and bolt are removed" 'rpm -e snapd bolt; name
 step "the removal deletes the links" 'rpm -e truss; no_link_remains'
 
 scenario "tarball"
+# Unlike a released tarball, this one is not static, so it needs the runtime library of the compiler.
+cp "$(ldd "$build/bin/member" | grep -oP '=> \K\S+/libstdc\+\+\S+')" "$root/usr/local/lib" && ldconfig -r "$root" || exit 1
 unpack=$(block guides/install unpack) plain_tar='tar -xf truss-*.tar.gz -C /usr/local --strip-components=1'
 step "tar alone provides both names" 'tar -xf truss-*.tar.gz -C /opt --strip-components=1; PATH=/opt/bin:$PATH; suggestions_use ""; truss-boltctl --version'
 step "the installation replaces the copies with links" "$plain_tar; $unpack; names_are_ours"
