@@ -17,6 +17,7 @@ class TestMembership(Scenario):
 
     def test_a_new_machine_gets_the_settings_of_the_one_that_it_replaces(self):
         before = self.m3.path("/etc/truss/member.conf").read_text()
+        self.m3.shell("rm -r /etc/truss")
         prepare_machine(self.m1, self.m3)
         assert self.m3.path("/etc/truss/member.conf").read_text() == before
 
