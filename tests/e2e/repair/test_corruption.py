@@ -107,9 +107,10 @@ def originals(module_lab):
 
 
 def documented_symptoms():
-    """Returns the verdict and the commands that the manual lists for each of etcd's errors."""
-    rows = re.findall(r"^\| `([^|]+)` \| ([^|]+) \| `([^|]+)` \|$", (SOURCE / "docs/guides/repair.md").read_text(), re.MULTILINE)
-    return {symptom: (verdict, commands) for symptom, verdict, commands in rows}
+    """Returns the command that the manual names for each of etcd's errors."""
+    guide = (SOURCE / "docs/guides/repair.md").read_text()
+    command, symptoms = re.search(r"`([^`]+)` usually resolves these startup errors of etcd: (.*)", guide).groups()
+    return dict.fromkeys(re.findall(r"`([^`]+)`", symptoms), command)
 
 
 def assert_fsck_reports(directory, verdict, text):
@@ -138,7 +139,7 @@ def check_recovery(lab, originals, release, case):
         assert symptom in (start_failure(lab, ETCD, directory.path) or "etcd starts")
     steps = follow(lab, assert_fsck_reports(directory, case.verdict, case.says))
     if symptom:
-        assert documented_symptoms().get(symptom) == (case.verdict, ", ".join(" ".join(command.split()[:2]) for command, _ in steps))
+        assert documented_symptoms().get(symptom) == ", ".join(" ".join(command.split()[:2]) for command, _ in steps)
     if case.keys is not None:
         restored = [command.rpartition("--data-dir ")[2].split()[0] for command, _ in steps if "--data-dir " in command]
         member = lab.member(etcd(release), *QUICK, data=[directory.path, *restored][-1])
