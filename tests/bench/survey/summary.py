@@ -14,7 +14,7 @@ PAGE = SOURCE / "docs/reference/tool-performance.md"
 GENERATED = re.compile(r"(?<=<!-- tests/bench/survey/run: begin -->\n).*?(?=<!-- end -->)", re.DOTALL)
 COMMON_JOBS = ["snapctl save", "snapctl restore", "snapctl status", "snapctl get", "boltctl compact", "boltctl salvage", "walctl dump, stopped",
                "walctl fsck, killed", "walctl migrate"]
-WORST_ROWS = 12
+WORST_COMMANDS = 6
 
 
 def save(facts, rows):
@@ -43,11 +43,12 @@ def tables(saved):
                  max(row["truss"][MB] for row, _ in rows)] for shape, rows in shapes.items()]
     header = ["Command", "Data", "CPU (ms)", "Memory (MB)", "Reference (ms)", "Ratio"]
     common = [cells(row) for row, _ in judged if row["operation"] in COMMON_JOBS and row["data"].startswith("keys-")]
-    worst = sorted((row for row, _ in judged), key=targets.cpu_share, reverse=True)[:WORST_ROWS]
+    worst_of_command = {row["operation"]: row for row in sorted((row for row, _ in judged), key=targets.cpu_share)}
+    worst = sorted(worst_of_command.values(), key=targets.cpu_share, reverse=True)[:WORST_COMMANDS]
     versions = "{truss}, {etcd} and {bbolt}".format_map(saved["versions"])
     return (f"\nMeasured with `{saved['command']}`, on {versions}.\nMachine: {saved['machine']}.\n\n"
             + markdown(["Data", "Commands", "Commands that meet all targets", "Median CPU time ÷ peer's", "Most memory (MB)"], overview)
-            + "\n## Common commands\n\n" + markdown(header, common) + "\n## The worst rows\n\n"
+            + "\n## Common commands\n\n" + markdown(header, common) + "\n## The slowest commands on their worst data\n\n"
             + markdown([*header, "Ratio ÷ target"], [[*cells(row), f"{targets.cpu_share(row):.2f}"] for row in worst]) + "\n")
 
 

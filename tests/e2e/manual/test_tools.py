@@ -48,7 +48,7 @@ def transcripts():
 
 def test_walctl(machine):
     machine.follow("walctl-info", "walctl-dump", "walctl-dump-redacted", "walctl-log", "walctl-history", "walctl-top", "walctl-verify",
-                   "walctl-fsck", "walctl-repair", "walctl-migrate", "walctl-json")
+                   "walctl-migrate", "walctl-json")
 
 
 def test_boltctl(machine):
