@@ -13,6 +13,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 )
 
 var noiseName = flag.String("noise", "", "the client that the task noisy runs")
@@ -22,11 +23,9 @@ const storedKeys = 50000
 // discard is a codec that does not parse responses, so that the noisy client leaves the CPU to the servers.
 type discard struct{}
 
-func (discard) Marshal(v any) ([]byte, error) {
-	return v.(interface{ Marshal() ([]byte, error) }).Marshal()
-}
-func (discard) Unmarshal([]byte, any) error { return nil }
-func (discard) Name() string                { return "proto" }
+func (discard) Marshal(v any) ([]byte, error) { return proto.Marshal(v.(proto.Message)) }
+func (discard) Unmarshal([]byte, any) error   { return nil }
+func (discard) Name() string                  { return "proto" }
 
 var unparsed = grpc.ForceCodec(discard{})
 
