@@ -13,7 +13,7 @@ SAVED = SOURCE / "docs/bench/tools.json"
 PAGE = SOURCE / "docs/reference/tool-performance.md"
 GENERATED = re.compile(r"(?<=<!-- tests/bench/survey/run: begin -->\n).*?(?=<!-- end -->)", re.DOTALL)
 COMMON_JOBS = ["snapctl save", "snapctl restore", "snapctl status", "snapctl get", "boltctl compact", "boltctl salvage", "walctl dump, stopped",
-               "walctl fsck, killed", "walctl migrate"]
+               "walctl fsck, killed"]
 WORST_COMMANDS = 6
 
 
