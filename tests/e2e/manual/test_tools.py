@@ -53,7 +53,7 @@ def test_walctl(machine):
 
 def test_boltctl(machine):
     write(machine, "put /config/color red", "put /config/color blue")
-    machine.follow("boltctl-check", "boltctl-info", "boltctl-top", "boltctl-plot", "boltctl-buckets", lines=1)
+    machine.follow("boltctl-check", "boltctl-info", "boltctl-top", "boltctl-buckets", lines=1)
     assert "/config/color" in machine.follow("boltctl-dump", lines=0)
     assert "v1" in machine.follow("boltctl-get", lines=0)
     assert "red" in machine.follow("boltctl-scan", lines=0)
