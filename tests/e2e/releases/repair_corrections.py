@@ -47,6 +47,15 @@ def a_sole_voter_keeps_a_wal_with_a_lost_end(old, new):
     return [name for name in old if name not in ("fsck.member.outcome", "fsck.member.cases")]
 
 
+def a_sole_voter_without_a_database_can_keep_its_first_entries(old, new):
+    """Both releases refuse the start and the repair. Today's advice also offers --force-new-cluster."""
+    if (old.get("fsck.member.cases"), new.get("fsck.member.cases")) != (["unrepairable-wal"], ["no-copy"]):
+        return []
+    if "is missing or unreadable" not in new["fsck.member.detail"] or "--force-new-cluster" not in new["fsck.why"][-1]:
+        return []
+    return ["fsck.member.cases", "fsck.member.detail", "fsck.why", "repair.steps"]
+
+
 def a_member_notices_a_lost_end_beside_a_corrupt_database(old, new):
     if (old.get("fsck.member.outcome"), new.get("fsck.member.outcome")) != ("starts-incomplete", "needs-peers"):
         return []
@@ -62,4 +71,5 @@ def values_after_a_corrupt_entry_are_compared(old, new):
 
 
 CORRECTIONS = [a_lost_end_is_fetched_or_accepted, a_sole_voter_keeps_a_wal_with_a_lost_end,
+               a_sole_voter_without_a_database_can_keep_its_first_entries,
                a_member_notices_a_lost_end_beside_a_corrupt_database, values_after_a_corrupt_entry_are_compared]
