@@ -25,6 +25,7 @@ truss_library(common
     src/journal_sink.cc
     src/log.cc
     src/log_file_sink.cc
+    src/log_gate.cc
     src/log_queue.cc
     src/log_rotation.cc
     src/log_text.cc

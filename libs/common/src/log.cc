@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstring>
 
+#include "log_gate.h"
 #include "log_queue.h"
 #include "log_sinks.h"
 #include "truss/common/check.h"
@@ -124,7 +125,8 @@ class LineLogger final : public Logger {
   }
 
   void write_line(LogLevel level, const std::string& line) {
-    log_.log(to_spdlog(level), spdlog::string_view_t(line.data(), line.size()));
+    const LogGate gate;
+    if (gate.is_open()) log_.log(to_spdlog(level), spdlog::string_view_t(line.data(), line.size()));
   }
 
  private:

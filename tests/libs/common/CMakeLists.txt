@@ -5,6 +5,7 @@ truss_test(common
     coding_test.cc
     error_test.cc
     escapes_test.cc
+    fatal_exit_test.cc
     file_system_test.cc
     go_duration_test.cc
     go_sort_test.cc

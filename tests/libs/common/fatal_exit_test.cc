@@ -1,0 +1,66 @@
+#include <doctest/doctest.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <array>
+#include <latch>
+#include <string>
+#include <thread>
+
+#include "truss/common/crash_log.h"
+#include "truss/common/process.h"
+
+using namespace truss;
+
+namespace {
+
+/// Ends the process with a fatal error while another thread logs without a pause.
+[[noreturn]] void fail_while_logging() {
+  LogOptions options;
+  options.outputs = {"stderr"};
+  log_crashes(options);
+  const auto logger = open_log(options).value();
+  std::latch logging(1);
+  const std::jthread chatter([&] {
+    logger->warn("still running");
+    logging.count_down();
+    while (true) logger->warn("still running");
+  });
+  logging.wait();
+  SystemProcess().fatal("the cause");
+}
+
+std::string log_of_fatal_exit() {
+  std::array<int, 2> ends{};
+  REQUIRE(::pipe(ends.data()) == 0);
+  const pid_t child = ::fork();
+  REQUIRE(child >= 0);
+  if (child == 0) {
+    ::dup2(ends[1], STDERR_FILENO);
+    fail_while_logging();
+  }
+  ::close(ends[1]);
+  std::string log;
+  std::array<char, 4096> buffer{};
+  for (ssize_t size = 0; (size = ::read(ends[0], buffer.data(), buffer.size())) > 0;) {
+    log.append(buffer.data(), static_cast<std::size_t>(size));
+  }
+  ::close(ends[0]);
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  CHECK(WEXITSTATUS(status) == 1);
+  return log;
+}
+
+}  // namespace
+
+TEST_CASE("other threads stop logging when the process reports a fatal error") {
+  for (int round = 0; round < 50; ++round) {
+    const std::string log = log_of_fatal_exit();
+    const std::size_t cause = log.find("the cause");
+    REQUIRE(cause != std::string::npos);
+    // A thread that the scheduler has suspended for too long may finish the line that it had begun.
+    const std::string_view end = std::string_view(log).substr(cause);
+    CHECK(end.find("still running") == end.rfind("still running"));
+  }
+}
