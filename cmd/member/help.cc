@@ -142,7 +142,7 @@ EXAMPLES
       --listen-peer-urls http://10.0.0.1:2380 \
       --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster \
       m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
-  Replace etcd, using its data directory:
+  Replace a one-member etcd, using its data directory:
     member --data-dir /var/lib/etcd/default
 
 The member accepts etcd's flags and variables, such as ETCD_DATA_DIR for
@@ -162,7 +162,7 @@ void add_texts(tool::Command& root) {
           "A setting is invalid, the data directory is unusable, or a disk write or sync failed.")
       .exit_code(2, "A flag is unknown or its value is malformed.")
       .example("Run a one-member cluster on localhost:2379:", "member --data-dir /var/lib/truss")
-      .example("Replace etcd 3.4, using its existing data directory:",
+      .example("Replace a one-member etcd 3.4, using its data directory:",
                "member --data-dir /var/lib/etcd/default --compat 3.4")
       .example("Accept clients from other machines:",
                "member --listen-client-urls http://10.0.0.1:2379 --advertise-client-urls "
