@@ -88,6 +88,15 @@ Result<> open_audit_log(member::Options& options) {
   return {};
 }
 
+/// Pages are locked as they are first used, because most of the mapped memory is never touched.
+Result<> lock_memory(const member::Options& options) {
+  if (!options.memory_mlock || ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0) return {};
+  return fail_errno(
+      "--memory-mlock: cannot lock memory (raise the limit with ulimit -l or systemd's "
+      "LimitMEMLOCK=)",
+      errno);
+}
+
 Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& discovery,
                                               member::Options options, bool restarted,
                                               InputFiles& inputs, Logger& logger) {
@@ -114,14 +123,6 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
         InputFiles& inputs, Logger& logger) {
   for (const auto& w : options.warnings) logger.warn(w.message, {{w.key, w.value}});
   member::log_configuration(options, logger);
-  // Pages are locked as they are first used: not all that is mapped is there.
-  if (options.memory_mlock && ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
-    return member::leave(
-        member::refusal(fail_errno("--memory-mlock: cannot lock memory (raise the limit "
-                                   "with ulimit -l or systemd's LimitMEMLOCK=)",
-                                   errno)
-                            .error()));
-  }
   auto started = start(discovery, options, restarted, inputs, logger);
   if (!started) {
     logger.log(LogLevel::kFatal, "failed to start the member",
@@ -131,6 +132,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
   const bool rejoins = (*started)->options.rejoin;
   if (const auto done = rejoins ? (*started)->rejoin.finish(*(*started)->server) : Result<>();
       !done) {
+    started->reset();
     logger.log(LogLevel::kFatal, "failed to start the member", {{"error", done.error().message}});
     return 1;
   }
@@ -203,8 +205,9 @@ int main(int argc, char** argv) {
   }
   member::add_otel_variables(environment(), options);
   member::fit_to_resources(system_resource_sources(), memory_limit_given, options, **logger);
-  if (const auto opened = open_audit_log(options); !opened) {
-    member::Exit exit = member::refusal(opened.error());
+  if (const auto ready = lock_memory(options).and_then([&] { return open_audit_log(options); });
+      !ready) {
+    member::Exit exit = member::refusal(ready.error());
     exit.retryable = true;
     return refuse(exit, *log, **logger);
   }

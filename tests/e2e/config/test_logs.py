@@ -1,4 +1,5 @@
 """The log has the lines that operators search for in etcd's log, and the reason for every exit."""
+import os
 import re
 import signal
 
@@ -53,6 +54,14 @@ def test_the_start_names_the_release(stopped):
 def test_an_invalid_value_is_reported_in_the_log_file(lab, kind):
     assert lab.member(kind, start=False).launch(f"--log-outputs={lab.dir}/log", "--election-timeout=1").wait() == 1
     assert "election-timeout[1ms]" in (lab.dir / "log").read_text()
+
+
+@pytest.mark.skipif(bool(os.environ.get("TRUSS_SANITIZE")), reason="sanitizers change the memory use")
+def test_memory_that_cannot_be_locked_is_reported_in_the_log_file(lab):
+    unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.getuid() == 0 else []
+    member = lab.member(TRUSS, wrapper=[*unprivileged, "prlimit", "--memlock=0"], start=False)
+    assert member.launch(f"--log-outputs={lab.dir}/log", "--memory-mlock").wait() == 1
+    assert "cannot lock memory" in (lab.dir / "log").read_text().splitlines()[-1]
 
 
 @pytest.mark.parametrize("kind", KINDS, ids=str)
