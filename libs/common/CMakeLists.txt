@@ -16,6 +16,7 @@ truss_library(common
     src/crc32c_combine.cc
     src/error.cc
     src/executor.cc
+    src/fatal_exit.cc
     src/file_identity.cc
     src/file_system.cc
     src/go_duration.cc
@@ -25,7 +26,6 @@ truss_library(common
     src/journal_sink.cc
     src/log.cc
     src/log_file_sink.cc
-    src/log_gate.cc
     src/log_queue.cc
     src/log_rotation.cc
     src/log_text.cc

@@ -1,10 +1,13 @@
 #include "truss/common/check.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
 
+#include "fatal_exit.h"
 #include "truss/common/abort_reason.h"
 
 namespace truss {
@@ -39,7 +42,9 @@ void check_failed(const char* expression, const char* file, int line, std::strin
                                  message.data(), file, line);
   const std::string_view whole(text, std::clamp<std::size_t>(size, 0, sizeof text - 1));
   record_abort_reason(whole);
+  begin_fatal_exit();
   std::fprintf(stderr, "%.*s\n", static_cast<int>(whole.size()), whole.data());
+  ::alarm(0);  // A sanitizer's or a fuzzer's handler of SIGABRT may need longer than the deadline.
   std::abort();
 }
 

@@ -8,7 +8,7 @@
 #include <cmath>
 #include <cstring>
 
-#include "log_gate.h"
+#include "fatal_exit.h"
 #include "log_queue.h"
 #include "log_sinks.h"
 #include "truss/common/check.h"

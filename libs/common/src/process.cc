@@ -16,7 +16,7 @@
 #include <exception>
 #include <span>
 
-#include "log_gate.h"
+#include "fatal_exit.h"
 #include "truss/common/abort_reason.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/mapped_file.h"
@@ -117,7 +117,7 @@ void write_everywhere(std::string_view line) {
 }
 
 void log_end(std::string_view message, std::string_view signal, std::string_view why) {
-  LogGate::close();
+  begin_fatal_exit();
   if (path_to_remove[0] != '\0') ::unlink(path_to_remove.data());
   Line line;
   line << "{\"level\":\"fatal\",\"ts\":\"";
@@ -208,7 +208,7 @@ void remove_at_crash(const std::string& path) {
 }
 
 void SystemProcess::fatal(std::string_view why) {
-  LogGate::close();
+  begin_fatal_exit();
   tell_listener(why);
   std::fprintf(stderr, "fatal: %s\n", visible_text(why).c_str());
   std::fflush(stderr);

@@ -1,12 +1,16 @@
 #include <doctest/doctest.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
+#include <csignal>
 #include <latch>
 #include <string>
 #include <thread>
 
+#include "truss/common/check.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/process.h"
 
@@ -52,6 +56,30 @@ std::string log_of_fatal_exit() {
   return log;
 }
 
+/// Calls `end` in a child process whose standard error is a full pipe. The child exits with code 99
+/// if it survives for a minute.
+pid_t end_with_stalled_log(void (*end)()) {
+  const pid_t child = ::fork();
+  REQUIRE(child >= 0);
+  if (child > 0) return child;
+  std::thread([] {
+    ::poll(nullptr, 0, 60'000);
+    ::_exit(99);
+  }).detach();
+  std::array<int, 2> ends{};
+  if (::pipe(ends.data()) != 0) ::_exit(98);
+  const std::string filler(static_cast<std::size_t>(::fcntl(ends[1], F_GETPIPE_SZ)), 'x');
+  if (::write(ends[1], filler.data(), filler.size()) < 0) ::_exit(98);
+  ::dup2(ends[1], STDERR_FILENO);
+  std::signal(SIGABRT, SIG_DFL);  // doctest has its own handler.
+  std::signal(SIGALRM, SIG_IGN);  // The member ignores this signal.
+  LogOptions options;
+  options.outputs = {"stderr"};
+  log_crashes(options);
+  end();
+  ::_exit(97);
+}
+
 }  // namespace
 
 TEST_CASE("other threads stop logging when the process reports a fatal error") {
@@ -62,5 +90,15 @@ TEST_CASE("other threads stop logging when the process reports a fatal error") {
     // A thread that the scheduler has suspended for too long may finish the line that it had begun.
     const std::string_view end = std::string_view(log).substr(cause);
     CHECK(end.find("still running") == end.rfind("still running"));
+  }
+}
+
+TEST_CASE("a stalled log output does not keep a failed process alive") {
+  for (const pid_t child : {end_with_stalled_log([] { SystemProcess().fatal("a sync failed"); }),
+                            end_with_stalled_log([] { TRUSS_CHECK(false, "a broken invariant"); }),
+                            end_with_stalled_log([] { std::raise(SIGABRT); })}) {
+    int status = 0;
+    REQUIRE(::waitpid(child, &status, 0) == child);
+    CHECK(WEXITSTATUS(status) == 1);
   }
 }
