@@ -65,10 +65,13 @@ std::vector<std::string> environment() {
 /// Whoever reads the log alone learns the reason there.
 int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   const std::string_view line = exit.err;
-  if (!log.on_stderr() && !line.empty()) {
+  const bool only_on_stderr = log.on_stderr() && log.outputs.size() == 1;
+  if (!only_on_stderr && !line.empty()) {
     logger.log(LogLevel::kFatal, "refused to start", {{"error", line.substr(0, line.size() - 1)}});
   }
-  return member::leave(of_settings(exit));
+  const member::Exit refusal = of_settings(exit);
+  set_exit_deadline(refusal.code);
+  return member::leave(refusal);
 }
 
 /// OpenSSL reads this file itself, whenever certificates are loaded or reloaded.
@@ -213,5 +216,7 @@ int main(int argc, char** argv) {
   }
   // A page that is unreadable raises SIGBUS, and only a start without the checkpoint finds it.
   remove_at_crash(mvcc::checkpoint_marker(options.server.dir().checkpoint()));
-  return run(*discovery, std::move(options), member::has_restarted(), inputs, **logger);
+  const int code = run(*discovery, std::move(options), member::has_restarted(), inputs, **logger);
+  set_exit_deadline(code);
+  return code;
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 
@@ -43,6 +44,7 @@ void check_failed(const char* expression, const char* file, int line, std::strin
   const std::string_view whole(text, std::clamp<std::size_t>(size, 0, sizeof text - 1));
   record_abort_reason(whole);
   begin_fatal_exit();
+  std::signal(SIGALRM, [](int) { std::abort(); });  // The handler of SIGABRT writes the log files.
   std::fprintf(stderr, "%.*s\n", static_cast<int>(whole.size()), whole.data());
   ::alarm(0);  // A sanitizer's or a fuzzer's handler of SIGABRT may need longer than the deadline.
   std::abort();

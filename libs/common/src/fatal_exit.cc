@@ -6,11 +6,14 @@
 #include <atomic>
 #include <csignal>
 
+#include "truss/common/crash_log.h"
+
 namespace truss {
 namespace {
 
 std::atomic<bool> log_gate_closed{false};
 std::atomic<int> log_gate_writers{0};
+std::atomic<int> code_at_deadline{1};
 
 /// Waits briefly for the lines that are being written.
 void close_log_gate() {
@@ -21,10 +24,13 @@ void close_log_gate() {
   }
 }
 
-void set_exit_deadline() {
+}  // namespace
+
+void set_exit_deadline(int code) noexcept {
   constexpr unsigned kReportSeconds = 2;
+  code_at_deadline = code;
   struct sigaction action {};
-  action.sa_handler = [](int) { ::_exit(1); };
+  action.sa_handler = [](int) { ::_exit(code_at_deadline); };
   ::sigaction(SIGALRM, &action, nullptr);
   sigset_t alarm_only;
   ::sigemptyset(&alarm_only);
@@ -33,10 +39,8 @@ void set_exit_deadline() {
   ::alarm(kReportSeconds);
 }
 
-}  // namespace
-
 void begin_fatal_exit() noexcept {
-  set_exit_deadline();
+  set_exit_deadline(1);
   close_log_gate();
 }
 

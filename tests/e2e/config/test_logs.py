@@ -1,4 +1,5 @@
 """The log has the lines that operators search for in etcd's log, and the reason for every exit."""
+import fcntl
 import os
 import re
 import signal
@@ -54,6 +55,31 @@ def test_the_start_names_the_release(stopped):
 def test_an_invalid_value_is_reported_in_the_log_file(lab, kind):
     assert lab.member(kind, start=False).launch(f"--log-outputs={lab.dir}/log", "--election-timeout=1").wait() == 1
     assert "election-timeout[1ms]" in (lab.dir / "log").read_text()
+
+
+def test_a_refusal_reaches_a_log_file_beside_standard_error(lab):
+    assert lab.member(TRUSS, start=False).launch(f"--log-outputs={lab.dir}/log,stderr", "--election-timeout=1").wait() == 1
+    assert "election-timeout[1ms]" in (lab.dir / "log").read_text()
+
+
+@pytest.fixture
+def full_pipe():
+    reader, writer = os.pipe()
+    os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+    yield writer
+    os.close(reader)
+    os.close(writer)
+
+
+def test_a_refusal_keeps_its_exit_code_if_standard_error_is_stalled(lab, full_pipe):
+    member = lab.member(TRUSS, env={"TRUSS_WRONG_SETTING_EXITS_2": "true"}, start=False)
+    assert member.launch("--election-timeout=1", stderr=full_pipe).wait() == 2
+
+
+def test_a_failed_start_exits_if_standard_error_is_stalled(lab, full_pipe):
+    member = lab.member(TRUSS, start=False)
+    member.data.write_text("This file is not a directory.")
+    assert member.launch(stderr=full_pipe).wait() == 1
 
 
 @pytest.mark.skipif(bool(os.environ.get("TRUSS_SANITIZE")), reason="sanitizers change the memory use")

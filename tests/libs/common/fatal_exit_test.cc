@@ -34,6 +34,23 @@ namespace {
   SystemProcess().fatal("the cause");
 }
 
+std::string read_until_closed(const std::array<int, 2>& ends) {
+  ::close(ends[1]);
+  std::string text;
+  std::array<char, 4096> buffer{};
+  for (ssize_t size = 0; (size = ::read(ends[0], buffer.data(), buffer.size())) > 0;) {
+    text.append(buffer.data(), static_cast<std::size_t>(size));
+  }
+  ::close(ends[0]);
+  return text;
+}
+
+int exit_code_of(pid_t child) {
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  return WEXITSTATUS(status);
+}
+
 std::string log_of_fatal_exit() {
   std::array<int, 2> ends{};
   REQUIRE(::pipe(ends.data()) == 0);
@@ -43,22 +60,14 @@ std::string log_of_fatal_exit() {
     ::dup2(ends[1], STDERR_FILENO);
     fail_while_logging();
   }
-  ::close(ends[1]);
-  std::string log;
-  std::array<char, 4096> buffer{};
-  for (ssize_t size = 0; (size = ::read(ends[0], buffer.data(), buffer.size())) > 0;) {
-    log.append(buffer.data(), static_cast<std::size_t>(size));
-  }
-  ::close(ends[0]);
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK(WEXITSTATUS(status) == 1);
+  std::string log = read_until_closed(ends);
+  CHECK(exit_code_of(child) == 1);
   return log;
 }
 
-/// Calls `end` in a child process whose standard error is a full pipe. The child exits with code 99
-/// if it survives for a minute.
-pid_t end_with_stalled_log(void (*end)()) {
+/// Calls `end` in a child process whose standard error is a full pipe, and which also logs to
+/// `file`. The child exits with code 99 if it survives for a minute.
+pid_t end_with_stalled_log(int file, void (*end)()) {
   const pid_t child = ::fork();
   REQUIRE(child >= 0);
   if (child > 0) return child;
@@ -71,10 +80,11 @@ pid_t end_with_stalled_log(void (*end)()) {
   const std::string filler(static_cast<std::size_t>(::fcntl(ends[1], F_GETPIPE_SZ)), 'x');
   if (::write(ends[1], filler.data(), filler.size()) < 0) ::_exit(98);
   ::dup2(ends[1], STDERR_FILENO);
+  ::dup2(file, STDOUT_FILENO);
   std::signal(SIGABRT, SIG_DFL);  // doctest has its own handler.
   std::signal(SIGALRM, SIG_IGN);  // The member ignores this signal.
   LogOptions options;
-  options.outputs = {"stderr"};
+  options.outputs = {"stdout", "stderr"};
   log_crashes(options);
   end();
   ::_exit(97);
@@ -94,11 +104,14 @@ TEST_CASE("other threads stop logging when the process reports a fatal error") {
 }
 
 TEST_CASE("a stalled log output does not keep a failed process alive") {
-  for (const pid_t child : {end_with_stalled_log([] { SystemProcess().fatal("a sync failed"); }),
-                            end_with_stalled_log([] { TRUSS_CHECK(false, "a broken invariant"); }),
-                            end_with_stalled_log([] { std::raise(SIGABRT); })}) {
-    int status = 0;
-    REQUIRE(::waitpid(child, &status, 0) == child);
-    CHECK(WEXITSTATUS(status) == 1);
-  }
+  std::array<int, 2> ends{};
+  REQUIRE(::pipe(ends.data()) == 0);
+  const std::array children = {
+      end_with_stalled_log(ends[1], [] { SystemProcess().fatal("a sync failed"); }),
+      end_with_stalled_log(ends[1], [] { TRUSS_CHECK(false, "a broken invariant"); }),
+      end_with_stalled_log(ends[1], [] { std::raise(SIGABRT); })};
+  const std::string log = read_until_closed(ends);
+  for (const pid_t child : children) CHECK(exit_code_of(child) == 1);
+  CHECK(log.contains("a sync failed"));
+  CHECK(log.contains("a broken invariant"));
 }

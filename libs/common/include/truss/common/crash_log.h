@@ -9,7 +9,11 @@ namespace truss {
 /// without the handlers.
 void log_crashes(const LogOptions& log);
 
-/// Makes those handlers also remove the file at `path`. Call it once.
+/// Makes SIGALRM end the process with `code` in two seconds. Call it when the process has decided
+/// to exit, because a stalled log output can block both its last lines and the cleanup in exit().
+void set_exit_deadline(int code) noexcept;
+
+/// Makes the handlers of log_crashes() also remove the file at `path`. Call it once.
 void remove_at_crash(const std::string& path);
 
 }  // namespace truss
