@@ -62,6 +62,12 @@ std::vector<std::string> environment() {
   return out;
 }
 
+/// Only a failure gets a deadline, because a pager may read the help slowly.
+int leave_in_time(const member::Exit& exit) {
+  if (exit.code != 0) set_exit_deadline(exit.code);
+  return member::leave(exit);
+}
+
 /// Whoever reads the log alone learns the reason there.
 int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   const std::string_view line = exit.err;
@@ -69,9 +75,7 @@ int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   if (!only_on_stderr && !line.empty()) {
     logger.log(LogLevel::kFatal, "refused to start", {{"error", line.substr(0, line.size() - 1)}});
   }
-  const member::Exit refusal = of_settings(exit);
-  set_exit_deadline(refusal.code);
-  return member::leave(refusal);
+  return leave_in_time(of_settings(exit));
 }
 
 /// OpenSSL reads this file itself, whenever certificates are loaded or reloaded.
@@ -179,21 +183,21 @@ int main(int argc, char** argv) {
   raise_thread_stack_size();
   member::forbid_cores();
   if (const auto checked = check_system_ca_file(); !checked)
-    return member::leave(of_settings(member::refusal(checked.error())));
+    return leave_in_time(of_settings(member::refusal(checked.error())));
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
   const auto earlier = member::inputs_before_restart();
-  if (!earlier) return member::leave(member::refusal(earlier.error()));
+  if (!earlier) return leave_in_time(member::refusal(earlier.error()));
   InputFiles inputs(files, *earlier);
   auto read = member::read_settings(words, environment(), inputs, member::stamped_level());
-  if (auto* exit = std::get_if<member::Exit>(&read)) return member::leave(of_settings(*exit));
+  if (auto* exit = std::get_if<member::Exit>(&read)) return leave_in_time(of_settings(*exit));
   auto& settings = std::get<member::Settings>(read);
   settings.default_host = member::default_host();
   const auto log = member::log_options(settings);
-  if (!log) return member::leave(of_settings(member::refusal(log.error())));
+  if (!log) return leave_in_time(of_settings(member::refusal(log.error())));
   member::block_stop_signals();  // before the first thread, which may be the log's
   const auto logger = open_queued_log(*log);
-  if (!logger) return member::leave(member::refusal(logger.error()));
+  if (!logger) return leave_in_time(member::refusal(logger.error()));
   log_crashes(*log);
   const auto discovery = member::discovery_options(settings);
   if (!discovery) return refuse(member::refusal(discovery.error()), *log, **logger);

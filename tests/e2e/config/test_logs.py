@@ -71,9 +71,10 @@ def full_pipe():
     os.close(writer)
 
 
-def test_a_refusal_keeps_its_exit_code_if_standard_error_is_stalled(lab, full_pipe):
+@pytest.mark.parametrize(("flag", "code"), [("--election-timeout=1", 2), ("--bogus", 2), ("--log-outputs=/", 1)])
+def test_a_refusal_keeps_its_exit_code_if_standard_error_is_stalled(lab, full_pipe, flag, code):
     member = lab.member(TRUSS, env={"TRUSS_WRONG_SETTING_EXITS_2": "true"}, start=False)
-    assert member.launch("--election-timeout=1", stderr=full_pipe).wait() == 2
+    assert member.launch(flag, stderr=full_pipe).wait() == code
 
 
 def test_a_failed_start_exits_if_standard_error_is_stalled(lab, full_pipe):
